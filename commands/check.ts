@@ -52,7 +52,7 @@ export default class Check extends DsysCommand<typeof Check> {
     'allow-unwritten': Flags.boolean({
       allowNo: true,
       description:
-        'allow reads of values that the history never wrote (default: only after record)',
+        'allow reads of values that the history never wrote (default: after record, only first values)',
     }),
     keyed: Flags.boolean({
       allowNo: true,

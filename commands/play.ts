@@ -1,5 +1,5 @@
 // `dsys play SCENARIO`: runs a scenario on the running cluster, or on one of its own, and says what each
-// step shows. Exit code 1 if an expectation is not met, 2 if it has done nothing.
+// step shows. Exit code 1 if an expectation is not met, 2 if it has tested too little.
 
 import { type Cluster, kindOf } from '../src/cluster/cluster.ts';
 import { withTemporaryCluster } from '../src/cluster/lifecycle/temporary-cluster.ts';
@@ -25,7 +25,12 @@ import { passagePrinter } from '../src/ui/terminal/passage-view.ts';
 import { askText, canAsk, confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 import { paletteFor } from '../src/ui/terminal/text.ts';
 import type { FailureReport } from '../src/verification/artifacts/artifacts.ts';
-import { type Evidence, evidenceLines } from '../src/verification/checkers/evidence.ts';
+import {
+  describeUntestedFaults,
+  type Evidence,
+  evidenceLines,
+  remedyForOwnFaults,
+} from '../src/verification/checkers/evidence.ts';
 import { playScenario } from '../src/verification/scenarios/player.ts';
 import { readScenario, type Scenario } from '../src/verification/scenarios/scenario.ts';
 
@@ -85,8 +90,8 @@ function shown(
   { elapsedMs, html, next }: { elapsedMs: number; html: string | undefined; next: string },
 ): CommandResult {
   const { verdict, why } = verdictOfEvidence(evidence);
-  const passed = hasPassed(evidence);
-  const word = verdict === 'valid' ? 'PASSED' : passed ? 'PLAYED' : 'UNKNOWN';
+  const passed = verdict === 'valid';
+  const word = passed ? 'PASSED' : 'UNKNOWN';
   return {
     json: { scenario: name, passed, verdict, why, steps, elapsedMs, html, evidence },
     text: (detail) => [
@@ -98,7 +103,7 @@ function shown(
       formatAdvice(advice`TRY     ${dsys`play ${next} --fresh`}`),
     ],
     names: [],
-    exitCode: verdictCodes[passed ? 'valid' : 'unknown'],
+    exitCode: verdictCodes[verdict],
   };
 }
 
@@ -152,29 +157,27 @@ async function play(
   return { steps, evidence };
 }
 
-/**
- * True if the scenario has checked something or injected a fault. A scenario that only injects faults counts
- * as passed, although it has no verdict.
- */
-function hasPassed({ checked, faults }: Evidence): boolean {
-  return checked > 0 || Object.keys(faults?.effective ?? {}).length > 0;
-}
-
 async function keepIdle(
   evidence: Evidence,
   parts: () => Partial<FailureReport>,
   output: ReportingOutput,
 ): Promise<void> {
-  if (hasPassed(evidence)) return;
-  const lines = [verdictOfEvidence(evidence).why ?? '', ...evidenceLines(evidence)];
+  const { why } = verdictOfEvidence(evidence);
+  if (why === undefined) return;
+  const lines = [why, ...evidenceLines(evidence)];
   await output.keep((title) => ({ title, verdict: 'unknown', lines, ...parts() }));
 }
 
 function verdictOfEvidence(evidence: Evidence): VerdictFacts {
   const lines = evidenceLines(evidence);
-  if (evidence.checked > 0) return { verdict: 'valid', evidence: lines };
-  const why = 'no step expects anything, so nothing was checked';
-  return { verdict: 'unknown', why, evidence: lines };
+  const why =
+    evidence.checked === 0
+      ? 'no step expects anything, so nothing was checked; add a step with `expect`, or a `wait`'
+      : describeUntestedFaults(evidence.faults, remedyForOwnFaults);
+  return {
+    ...(why === null ? { verdict: 'valid' } : { verdict: 'unknown', why }),
+    evidence: lines,
+  };
 }
 
 /** Converts an error to a verdict. Only an unmet expectation says something about the cluster. */

@@ -2,7 +2,12 @@
 
 import { openStore } from '../src/cluster/cluster.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { endRecording, startRecording } from '../src/harness/runs/stored/recording.ts';
+import {
+  endRecording,
+  readBackWrites,
+  readRecording,
+  startRecording,
+} from '../src/harness/runs/stored/recording.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -39,6 +44,7 @@ export default class RecordCalls extends DsysCommand<typeof RecordCalls> {
         names: [],
       };
     }
+    await readBackWrites(cluster, readRecording(cluster).calls);
     return presentEnd(endRecording(cluster));
   }
 }
@@ -56,6 +62,7 @@ function presentEnd({
     text: () => [
       formatAdvice(`recorded ${operations} operations as run ${run.name}; check it: dsys check`),
       ...(context.omitted ?? []).map((each) => `left out: ${omissionText(each)}`),
+      ...evidence.warnings.map((warning) => `warning: ${warning}`),
     ],
     names: [run.name],
   };

@@ -1,11 +1,11 @@
-// `dsys workload NAME`: runs clients and faults against the cluster and records what happens, for
-// `dsys check`. With artifacts it also checks the history, which does not change its exit code.
+// `dsys workload NAME`: runs clients and faults against the cluster, records what happens, and checks it.
+// Exit code 0 for valid, 1 for invalid, 2 for unknown.
 
 import { uniquePrefix } from '../src/cluster/bench/bench.ts';
 import { type Cluster, kindOf } from '../src/cluster/cluster.ts';
 import { withConnection } from '../src/cluster/connection.ts';
 import { deleteKeys } from '../src/cluster/data/delete-keys.ts';
-import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
+import { advice, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { formatDuration } from '../src/foundation/units.ts';
 import { partsOfCluster, reportOfHistory } from '../src/harness/explain/failure-reports.ts';
@@ -21,21 +21,22 @@ import {
   consistencyFlag,
 } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
-import type { CommandResult } from '../src/ui/cli/output.ts';
+import { type CommandResult, verdictCodes } from '../src/ui/cli/output.ts';
 import {
   checkRun,
   faultChoices,
   fitted,
   planOf,
+  verdictLines,
   workloadFlags,
   workloadLines,
 } from '../src/ui/cli/runs/workload.ts';
-import { oneLine } from '../src/ui/terminal/text.ts';
+import { resultJson } from '../src/verification/checkers/report.ts';
 import type { HistoryResult } from '../src/verification/checkers/result.ts';
 import { workloadNames } from '../src/verification/workloads/workloads.ts';
 
 export default class Workload extends DsysCommand<typeof Workload> {
-  static override summary = 'run generated clients and faults on the running cluster';
+  static override summary = 'check the running cluster with generated clients and faults';
   static override group = 'prove';
   static override args = {
     workload: Args.string({
@@ -56,7 +57,7 @@ export default class Workload extends DsysCommand<typeof Workload> {
   static override completions = { faults: faultChoices(), target: [] } as const;
   static override examples = [
     '<%= config.bin %> workload register --faults kill,split',
-    '<%= config.bin %> check',
+    '<%= config.bin %> workload bank --duration 30s',
   ];
 
   async execute({ args, flags, output }: Input<typeof Workload>): Promise<CommandResult> {
@@ -80,7 +81,6 @@ async function record(
     await output.keepError(cause, () => partsOfCluster(cluster));
     throw cause;
   });
-  if (!output.keepsArtifacts) return shown(cluster, plan, result, null);
   const history = historyOf(result.run);
   const checked = checkRun(history);
   if (checked.verdict !== 'valid')
@@ -131,47 +131,38 @@ function shown(
   cluster: Cluster,
   plan: NamedPlan,
   result: WorkloadResult,
-  checked: HistoryResult | null,
+  checked: HistoryResult,
 ): CommandResult {
-  const { run, settled, doubt, ...facts } = result;
+  const { run, settled, ...facts } = result;
   const { silence, ...replicas } = settled ?? {};
-  const undecided = doubt === null ? exitCodes.done : exitCodes.unknown;
-  const why = doubt ?? undefined;
   return {
     json: {
+      ...resultJson(checked),
       run: run.name,
       history: run.history,
       plan,
       ...facts,
       replicas: settled && replicas,
-      why,
-      ...(checked && { verdict: checked.verdict, why: checked.why }),
     },
-    text: () => [
+    text: (detail) => [
       ...recordedLines(cluster, plan, result),
-      ...(checked === null ? [] : checkedLines(checked)),
+      '',
+      ...verdictLines(checked, result, detail),
     ],
     names: [run.name],
-    exitCode: settled?.verdict === 'different' ? exitCodes.failed : undecided,
+    exitCode: verdictCodes[checked.verdict],
   };
 }
 
 function recordedLines(cluster: Cluster, plan: NamedPlan, result: WorkloadResult): string[] {
-  const { settled, run, prefix, doubt, evidence } = result;
+  const { settled, prefix } = result;
   const keepsKeys = !['attached', 'servers'].includes(kindOf(cluster));
   const keys = advice`KEYS      kept; delete them: ${dsys`del --prefix ${prefix}`}`;
   return [
     ...workloadLines(plan, result),
     ...(settled === null ? [] : [`REPLICAS  ${replicasText(settled)}`]),
-    ...evidence.warnings.map((warning) => `WARNING   ${warning}`),
-    ...(doubt === null ? [] : [`UNKNOWN   ${doubt}`]),
     ...(keepsKeys ? [formatAdvice(keys)] : []),
-    formatAdvice(advice`RECORDED  ${run.name}; check it: ${dsys`check`}`),
   ];
-}
-
-function checkedLines({ verdict, why }: HistoryResult): readonly string[] {
-  return [`CHECKED   ${verdict}${why === undefined ? '' : `: ${oneLine(why)}`}`];
 }
 
 function replicasText({

@@ -104,10 +104,12 @@ await runProgram({
           command,
         );
         say(`${name}, ${words}: ${verdict}`);
-        if (verdict === 'valid') valid += 1;
+        // A kill can leave an addition without a response, and a right counter then has no verdict.
+        if (verdict === 'valid' || (verdict === 'unknown' && why?.includes('can hide a lost one')))
+          valid += 1;
         else (verdict === 'unknown' ? missed : broken).push(`${name}, ${words}: ${why}`);
       }
-      lines.push(`${name}: valid in ${valid} of ${rounds} runs`);
+      lines.push(`${name}: no violation in ${valid} of ${rounds} runs`);
       if (valid === 0) broken.push(`${name} was not valid in any run`);
     };
     await Promise.all(right.map(testRight));

@@ -54,6 +54,8 @@ export interface SystemUnderTest {
   hasHit?(effect: LiveEffect): boolean;
   /** Why the faults so far may have missed their target, in sentences. */
   warnings?(): readonly string[];
+  /** False if the nodes have sent each other no message so far. Absent if that is not known. */
+  readonly usesLinks?: boolean;
 }
 
 /** What an adapter lets dsys do with servers that it does not know. */

@@ -198,7 +198,7 @@ test('play and workload on a running cluster', async () => {
   });
   expect(verdictOfPage(played.artifacts)).toMatchObject({ verdict: 'invalid' });
   const unchecked = written('faults.yaml', 'name: Faults\nsteps:\n  - restart: node3\n');
-  expect(await dsys('play', unchecked)).toMatchObject({ code: 0, cases: [{ tag: 'skipped' }] });
+  expect(await dsys('play', unchecked)).toMatchObject({ code: 2, cases: [{ tag: 'error' }] });
 
   const words = 'workload register --duration 1s';
   expect(await dsys(words)).toMatchObject({ ...passed('workload-register'), verdict: 'valid' });
@@ -208,7 +208,7 @@ test('play and workload on a running cluster', async () => {
   for (let runs = 1; runs < 10 && stale.verdict === 'valid'; runs++)
     stale = await dsys(words, '--consistency', 'one');
   expect(stale).toMatchObject({
-    code: 0,
+    code: 1,
     verdict: 'invalid',
     files: sorted(withHistory, nodeLogs),
     cases: [{ tag: 'failure' }],

@@ -34,7 +34,14 @@ const variants = {
   },
   'each-leads'() {
     publish({ role: 'leader', term: node.id });
-    if (requests === 3) publish({ role: 'leader' });
+    return true;
+  },
+  'omits-term'() {
+    publish({ role: 'leader', ...(requests !== 3 && { term: node.id }) });
+    return true;
+  },
+  'garbles-state'() {
+    publish({ role: 'leader', term: node.id });
     if (requests === 4) console.error('dsys.state {"role":');
     return true;
   },

@@ -119,20 +119,18 @@ it('the turns do not hide that the random faults have hit nothing', async () => 
   const { code, evidence } = await test('unique-ids --tolerate pause --faults dup', 'alone');
   expect([code, evidence.warnings]).toEqual([
     0,
-    [expect.stringMatching(/^none of the requested faults took effect \(dup\)/)],
+    [expect.stringMatching(/^the nodes never sent each other a message/)],
   ]);
 });
 
-it('invariants prove nothing about silent nodes, and skip states that they cannot use', async () => {
+it.each([
+  ['each-leads', 'no message between nodes was lost'],
+  ['omits-term', 'on 3 states without a usable value'],
+  ['garbles-state', 'on 3 states that are too long, or no JSON object'],
+])('invariants prove nothing about a node that %s', async (behavior, reason) => {
   const flags = `unique-ids --tolerate isolate ${oneLeader} ${simulated}`;
-  const { code, why, evidence } = await test(flags, 'each-leads');
-  expect([code, why]).toEqual([2, expect.stringContaining('no message between nodes was lost')]);
-  expect(evidence.warnings).toEqual(
-    expect.arrayContaining([
-      expect.stringContaining('skipped 3 states that are too long, or no JSON object'),
-      expect.stringContaining('on 3 states without a usable value'),
-    ]),
-  );
+  const { code, why } = await test(flags, behavior);
+  expect([code, why]).toEqual([2, expect.stringContaining(reason)]);
 });
 
 it('a node that never recovers from its turn is explained by that turn', async () => {

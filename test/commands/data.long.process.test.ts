@@ -176,10 +176,13 @@ test('del --prefix deletes only the keys with that prefix, which must not be emp
 test('a workload says how to delete its keys, and which faults it never tested', async () => {
   // A single node has no link that a split could cut.
   const words = 'workload register --faults pause,split --duration 4s --seed 1'.split(' ');
-  const { stdout } = await lab.succeed(words);
-  const warning = 'these faults never took effect, so they were not tested: split';
-  expect(stdout).toContain(warning);
-  expect((await lab.run(['check'])).stdout).toContain(warning);
+  const { code, stdout } = await lab.run(words);
+  const reason = 'these faults never took effect, so they were not tested: split';
+  expect([code, stdout]).toEqual([2, expect.stringContaining(reason)]);
+  expect(await lab.run(['check'])).toMatchObject({
+    code: 2,
+    stdout: expect.stringContaining(reason),
+  });
   expect(await keys('1-register/')).not.toBe('');
   await lab.shell(`${/delete them: (?:npx )?(.*)/.exec(stdout)?.[1]}`);
   expect(await keys('1-register/')).toBe('');

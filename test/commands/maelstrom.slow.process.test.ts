@@ -78,8 +78,9 @@ test('a lost last message is found', async () => {
   expect((await simulated(`${kafka} loses-last`)).why).toMatch(/is missing at the end/);
 });
 
-test('dropped commits are named', async () => {
-  const { run } = await simulated(`${kafka} drops-commits`);
+test('dropped commits leave no verdict', async () => {
+  const { run, verdict } = await simulated(`${kafka} drops-commits`);
+  expect(verdict).toBe('unknown');
   expect((await lab.run(['check', run])).stdout).toContain('no committed offset was ever listed');
 });
 

@@ -80,7 +80,6 @@ it.each(electionBugs)('every run of stage 2 finds: $name', async (bug) => {
     });
 });
 
-// On a busy machine, a request that was under way can depose a leader that ignores responses.
 it('one leader that steps down does not pass the check of elections', async () => {
   const onlyOnce = `if (response?.term > this.term && this.role === 'leader') {
     if (this.wasDeposed) return null;
@@ -99,6 +98,24 @@ it('one leader that steps down does not pass the check of elections', async () =
       why: expect.stringContaining('was still the leader of term'),
     });
   }
+});
+
+it('the check of elections says if no leader lived to get a response with a higher term', async () => {
+  const ask = 'const response = await rpc(peer, { ...body, term });';
+  const resigning = `const resign = setTimeout(() => {
+    if (this.role !== 'leader' || this.term !== term) return;
+    this.become('follower', null);
+    this.resetElectionTimer();
+  }, 100);
+  ${ask}
+  clearTimeout(resign);`;
+  const program = patchedProgram({ name: 'resigns', stage: 2, patches: [[2, ask, resigning]] });
+  const flags = 'unique-ids --duration 1s --elections --simulate --faults none --seed 1 --seeds 1';
+  const warningsOf = async (command: string) =>
+    JSON.parse((await course.shell(`dsys test ${flags} --json -- ${command}`)).stdout).evidence
+      .warnings;
+  expect(await warningsOf(program)).toContainEqual(expect.stringMatching(/^not tried: a response/));
+  expect(await warningsOf(course.solution(2))).toEqual([]);
 });
 
 it('a program without Raft does not pass the check of elections', async () => {

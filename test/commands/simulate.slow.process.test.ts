@@ -47,8 +47,9 @@ test.each(['node.mjs', 'node.mts'])(
         inProject(`templates/programs/${file}`),
       );
     const first = await run();
-    expect(first).toMatchObject({ code: 0, verdict: 'valid', seeds: 4, failures: [] });
+    expect(first).toMatchObject({ code: 0, verdict: 'valid', failures: [] });
     expect(first.operations).toBeGreaterThan(0);
+    expect(first.evidence.faults.effective).toHaveProperty('clients');
     expect((await run()).traceHash).toBe(first.traceHash);
   },
 );

@@ -50,7 +50,10 @@ describe('dsys workload', () => {
     const { exitCode, stderr } = await run;
     expect([exitCode, stderr]).toEqual([3, expect.stringContaining('all nodes were stopped')]);
     expect((await lab.up()).code).toBe(0);
-    expect((await lab.json(['check', '3'])).json.at('verdict')).toBe('valid');
+    // An addition that was open at the stop may leave the counter without a verdict.
+    const { json } = await lab.json(['check', '3']);
+    expect(json.at('verdict')).not.toBe('invalid');
+    expect(Object(json.at('evidence')).checked).toBeGreaterThan(0);
   });
 
   it('notices a bank that has lost its transfers', async () => {

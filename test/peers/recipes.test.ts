@@ -303,7 +303,7 @@ describe.runIf(isRoot)('as root, without the capability that a container lacks',
   test.each([
     ['gives-up', 'invalid'],
     ['reconnects', 'valid'],
-    ['unused', 'valid'],
+    ['unused', 'unknown'],
   ])('an application that %s after a kill of Redis is %s', async (flaw, verdict) => {
     const flags =
       '--recipe redis --set postgres.replicas=0 --faults kill --duration 3s --settle 10s --ready /';
@@ -311,7 +311,8 @@ describe.runIf(isRoot)('as root, without the capability that a container lacks',
     expect(result, JSON.stringify(result)).toMatchObject({
       verdict,
       faults: { kill: 2 },
-      warnings: flaw === 'unused' ? [expect.stringContaining('without redis1')] : [],
+      warnings: [],
+      ...(flaw === 'unused' && { why: expect.stringContaining('without redis1') }),
     });
   });
 

@@ -74,18 +74,15 @@ export class Invariants {
       const missing = rule.missing();
       if (missing !== null) return `the invariant "${invariant}" was not tested: ${missing}`;
     }
-    return null;
-  }
-
-  get warnings(): readonly string[] {
-    const unreadable = `skipped ${this.#unreadable} states that are too long, or no JSON object`;
-    return [
-      ...(this.#unreadable > 0 && this.#rules.size > 0 ? [unreadable] : []),
-      ...[...this.#skipped].map(
-        ([invariant, count]) =>
-          `"${invariant}" was not checked on ${count} states without a usable value`,
-      ),
-    ];
+    const [[invariant, count] = []] = this.#skipped;
+    if (invariant !== undefined)
+      return (
+        `the invariant "${invariant}" was not checked on ${count} states without a usable value; ` +
+        'publish one in each'
+      );
+    if (this.#unreadable === 0 || this.#rules.size === 0) return null;
+    const states = `${this.#unreadable} states that are too long, or no JSON object`;
+    return `the invariants were not checked on ${states}; publish short objects`;
   }
 
   onUnreadableState(): void {

@@ -72,6 +72,7 @@ export class ProgramClient extends BaseClient {
     const beganMs = system.nowMs();
     const reply = await system.request(`c${this.process}`, this.node, body, timeoutMs);
     if (reply === 'refused') return fail(`${this.node} was down`, 'failed');
+    if (reply === 'dropped') return fail(`a fault dropped the request to ${this.node}`, 'failed');
     if (reply === 'silent')
       return fail(`${this.node} did not answer within ${timeoutMs} ms (--timeout)`, 'unknown');
     this.counts.responses += 1;

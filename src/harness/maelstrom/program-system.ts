@@ -49,8 +49,11 @@ interface ProgramSystemOptions {
   readonly onLog?: (t: number, node: string, line: string) => void;
 }
 
-/** `refused`: the request has not reached the node. `silent`: there was no response in time. */
-export type Reply = Envelope | 'refused' | 'silent';
+/**
+ * `refused`: the node was down. `dropped`: a fault has kept the request from it. `silent`: there was no
+ * response in time.
+ */
+export type Reply = Envelope | 'refused' | 'dropped' | 'silent';
 
 /** Delivers an intercepted message, or drops it. May be called later. */
 export type Forward = (isDelivered: boolean) => void;
@@ -75,6 +78,7 @@ export class ProgramSystem implements SystemUnderTest {
   /** Aborts after Ctrl-C or a protocol violation. */
   readonly signal: AbortSignal;
   protocolViolation: (ProtocolViolation & { readonly atMs: number }) | null = null;
+  usesLinks = false;
   /** If set, it decides which messages between nodes arrive, and when. */
   interceptor: ((envelope: Envelope, forward: Forward) => void) | null = null;
   readonly #options: ProgramSystemOptions;
@@ -166,7 +170,7 @@ export class ProgramSystem implements SystemUnderTest {
     if (lastError === undefined || lastError.how === 'slow')
       return this.#ask(client, node, body, timeoutMs);
     if (lastError.how !== 'reset') await this.sleep(timeoutMs);
-    return 'silent';
+    return 'dropped';
   }
 
   /** Ends the test with a protocol violation. Only the first one is kept, because it may cause others. */
@@ -249,6 +253,7 @@ export class ProgramSystem implements SystemUnderTest {
     const message = parseMessage(line);
     if (typeof message === 'string') this.blame(garbage(node, line, message));
     else if (this.#exists(message.dest)) {
+      this.usesLinks ||= message.dest !== node && this.nodes.some((each) => each === message.dest);
       this.#options.host.onMessage?.(node, message);
       this.#network.send(node, message);
     } else this.blame(unknownReceiver(node, message, [...this.#stores.keys()]));

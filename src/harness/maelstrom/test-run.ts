@@ -23,9 +23,10 @@ import { formatDuration } from '../../foundation/units.ts';
 import { readState, statePrefix } from '../../timeline/program-events.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import {
+  describeUntestedFaults,
+  type FaultEvidence,
   omissionReasons,
   sumCounts,
-  untestedFaultWarnings,
 } from '../../verification/checkers/evidence.ts';
 import type { JsonMap } from '../../verification/checkers/history/json.ts';
 import { formatHistory } from '../../verification/checkers/history/write-history.ts';
@@ -37,7 +38,7 @@ import {
 import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
 import type { NemesisEvent } from '../../verification/faults/nemesis.ts';
 import type { DiskEffect } from '../../verification/faults/planned-fault.ts';
-import type { RandomFaultKind } from '../../verification/faults/random-faults.ts';
+import { isLinkKind, type RandomFaultKind } from '../../verification/faults/random-faults.ts';
 import { fillPlaceholders } from '../../verification/scenarios/bindings.ts';
 import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
 import { type LoadPlan, runLoad } from '../../verification/workloads/workloads.ts';
@@ -117,6 +118,8 @@ export interface CheckedRun {
   readonly operations: number;
   readonly failed: number;
   readonly messages: number;
+  /** True if the nodes have sent each other a message. */
+  readonly usesLinks: boolean;
   readonly latencyMs: { readonly median: number | null; readonly max: number | null };
   /** True if latencies measure how long an element takes to appear in all reads, instead of request times. */
   readonly isSpread: boolean;
@@ -263,13 +266,17 @@ export class TestRun {
       found.doubt ??
       this.#elections?.doubt ??
       this.#invariants.doubt ??
-      this.#isolationDoubt(found.faults.effective);
+      this.#isolationDoubt(found.faults.effective) ??
+      // A simulated run has only some of the faults, so its search answers for them.
+      (this.#context.nemesis
+        ? null
+        : describeUntestedFaults(testableFaults(found.faults, figures)));
     const ofChecks: CheckFindings = {
       ...(failedCheck && { failedCheck }),
       ...(!failedCheck && shortfall && { isUnavailable: true }),
       ...(figures.isUnresponsive && { isUnresponsive: true }),
     };
-    const warnings = [...found.warnings, ...this.#invariants.warnings];
+    const warnings = [...found.warnings, ...(this.#elections?.warnings ?? [])];
     const findings = { ...found, difference, doubt, warnings, ...ofChecks };
     // If a node has broken the protocol, the test was aborted and the history is incomplete. Drop the
     // checker's explanation and witness in that case, because they would only mislead.
@@ -361,7 +368,7 @@ export class TestRun {
       answered: refused,
       warnings: [
         ...this.#extraFieldWarnings(),
-        ...untestedFaultWarnings({ requested: plan.faults, effective: faults.effective }),
+        ...(!system.usesLinks && plan.faults.some(isLinkKind) ? [noLinks] : []),
       ],
       // If random faults were requested, list only those, and not the faults of `--tolerate` and
       // `--recover-from`. Otherwise the latter would hide that none of the random faults took effect.
@@ -371,7 +378,8 @@ export class TestRun {
       },
     };
     const figures = { operations, failed, messages, latencyMs, isSpread, faults: faults.injected };
-    return { ...figures, findings, outage, isUnresponsive: silence !== null };
+    const { usesLinks } = system;
+    return { ...figures, usesLinks, findings, outage, isUnresponsive: silence !== null };
   }
 
   /** Runs the workload until each node has served a read and had its faults, if the plan requires that. */
@@ -506,6 +514,16 @@ export class TestRun {
     if ('kind' in result) throw invalidHistory(this.#plan.workload, result);
     return result;
   }
+}
+
+const noLinks = 'the nodes never sent each other a message, so faults between them had no effect';
+
+/** Leaves out the faults between nodes that never talk to each other. Such nodes do survive a split. */
+export function testableFaults(
+  { requested, effective }: FaultEvidence,
+  { usesLinks }: Pick<CheckedRun, 'usesLinks'>,
+): FaultEvidence {
+  return { requested: requested.filter((kind) => usesLinks || !isLinkKind(kind)), effective };
 }
 
 /** Describes why too few requests succeeded, or returns null if enough did. */

@@ -276,7 +276,9 @@ function kafka(setting: WorkloadContext): MaelstromWorkload {
       positions.set(client, { ...offsets, ...(await consume(client, offsets)) });
     else positions.set(client, await resume(client, [...Object.keys(offsets), key].slice(-keys)));
   };
-  const finish = (client: ProgramClient) => {
+  const finish = async (client: ProgramClient) => {
+    // In a short run, the steps may never list a key after its first commit.
+    await resume(client, [...highest.keys()]);
     const input = Object.fromEntries([...highest.keys()].map((key) => [key, 0]));
     return client.execute({ f: 'poll', input, isFinal: true }, () =>
       pollToEnd(client, highest, sent),

@@ -1,7 +1,11 @@
 // Why a run on a user's servers proves too little, with a workload or with an application. A run with a doubt
 // is never valid.
 
-import { type FaultEvidence, missedAllFaults } from '../../verification/checkers/evidence.ts';
+import {
+  describeUntestedFaults,
+  type FaultEvidence,
+  missedAllFaults,
+} from '../../verification/checkers/evidence.ts';
 import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
 import {
   isAcknowledged,
@@ -56,12 +60,7 @@ const reasons: readonly ((run: RunFacts) => Doubt | Promise<Doubt>)[] = [
   ({ application, faults }) => application && missedPhase(application, faults),
   ({ bypass }) => bypass,
   ({ workload }) => workload?.powerCutDoubt,
-  ({ faults }) => missedFaults(faults),
-  // Power cuts are not part of `all`, and no other fault tests what they test.
-  ({ workload, faults }) =>
-    workload?.lastCutAt === null &&
-    faults.requested.includes('power-cut') &&
-    'the run ended before its first power cut; use a longer --duration',
+  ({ faults }) => describeUntestedFaults(faults),
   ({ failovers }) =>
     failovers.isMissing &&
     "no other node became the leader, so no failover was tested; raise the adapter's failoverMs",
@@ -110,11 +109,7 @@ function withError(doubt: string, error: ClientError | undefined): string {
 function missedPhase({ phases }: ApplicationFacts, faults: FaultEvidence): Doubt {
   if (!phases.some((counts) => missedAllFaults({ ...faults, ...counts }))) return null;
   return (
-    missedFaults(faults) ||
+    describeUntestedFaults(faults) ??
     'the faults did not hit both the servers and the application; use a longer --duration'
   );
-}
-
-function missedFaults(faults: FaultEvidence): Doubt {
-  return missedAllFaults(faults) && 'none of the requested faults took effect';
 }

@@ -173,8 +173,8 @@ export interface TestCluster extends AsyncDisposable {
   cleanup(options?: { readonly timeoutMs?: number; readonly failOnCrash?: boolean }): Promise<void>;
   /**
    * Checks what all clients of this cluster have done since its start or the last reset. Rejects with
-   * `not-as-expected` if that is not linearizable (`details.verdict` is `invalid`), or if nothing could be
-   * checked (`unknown`).
+   * `not-as-expected` if that is not linearizable (`details.verdict` is `invalid`), or if it proves too
+   * little (`unknown`). If the clients have only written, it first reads their keys.
    */
   check(options?: CheckOptions): Promise<CheckedCalls>;
   /**
@@ -340,8 +340,8 @@ export interface CheckOptions {
    */
   readonly simulateMs?: number;
   /**
-   * True: a value that no recorded client wrote is a warning instead of a violation. Default: only on etcd,
-   * which programs may use without dsys.
+   * True: a value that no recorded client wrote is a warning instead of a violation. On etcd, which
+   * programs may use without dsys, such a value leaves the check without a verdict by default.
    */
   readonly allowUnwritten?: boolean;
 }

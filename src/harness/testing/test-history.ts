@@ -24,6 +24,7 @@ import { partsOfCluster, reportOfHistory } from '../explain/failure-reports.ts';
 import {
   historyOfRecording,
   type Recording,
+  readBackWrites,
   readRecording,
   recordingStart,
   startRecording,
@@ -70,15 +71,21 @@ export class TestHistory {
     options: CheckOptions,
     artifacts: string | null,
   ): Promise<CheckedCalls> {
+    const { start, calls } = this.#read(cluster);
+    await readBackWrites(
+      cluster,
+      calls.filter(({ call }) => call >= start.micros),
+    );
     // Programs can use etcd with its own clients, which dsys does not see.
-    const { allowUnwritten = cluster.file.etcd !== undefined } = options;
+    const { allowUnwritten } = options;
+    const isPartial = allowUnwritten ?? cluster.file.etcd !== undefined;
     const { omitted, ...recording } = this.#withoutOlderReads(this.#read(cluster));
     const { history, operations, excluded, context } = historyOfRecording(cluster, recording, {
-      isComplete: !allowUnwritten,
+      isComplete: !isPartial,
     });
     const endsAt = monotonicMs() + checkMsMax;
     const budget = { memoryBytesMax, isOver: () => monotonicMs() > endsAt };
-    const checked = checkText(history, { budget, model: 'register' });
+    const checked = checkText(history, { budget, model: 'register', allowUnwritten });
     if ('kind' in checked) throw invalidHistory('the recorded history', checked);
     const result = withFindings(withFindings(checked, context), {
       omitted: [omitted],

@@ -36,7 +36,7 @@ export async function searchAndReport(
 }
 
 async function pass(found: Finding, reporter: Reporter): Promise<SimulateResult> {
-  expectProof(found);
+  expectProof(found, reporter.settings);
   const result = createResult(found, await reporter.saveExcuses(found.totals.excuses));
   for (const line of formatPass(result, found.totals, reporter.settings))
     process.stderr.write(`${line}\n`);

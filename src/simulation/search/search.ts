@@ -13,7 +13,6 @@ import {
   type Evidence,
   noEvidence,
   sumEvidence,
-  withContext,
   withNothingChecked,
 } from '../../verification/checkers/evidence.ts';
 import { type FailureKind, Failures } from './failures.ts';
@@ -134,7 +133,7 @@ class Search<Plan extends SearchPlan, Run extends RunResult> {
       runsUntilFailure: this.#baseline.run.verdict === 'invalid' ? 1 : this.#runsUntilFailure,
       undecided: this.#undecided,
       traceHash: this.#hash.digest('hex').slice(0, 16),
-      evidence: withContext(this.#evidence, { faults: this.#evidence.faults }),
+      evidence: this.#evidence,
     };
   }
 

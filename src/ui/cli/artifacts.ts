@@ -138,9 +138,8 @@ class CommandReport {
   }
 
   #pass({ json }: CommandResult, lines: readonly string[]): TestCase {
-    const result = json.verdict === 'unknown' ? 'skipped' : 'valid';
     const name = this.#options.title;
-    return { name, result, message: String(json.why ?? ''), text: lines.join('\n') };
+    return { name, result: 'valid', message: String(json.why ?? ''), text: lines.join('\n') };
   }
 
   #writeJunit(cases: readonly TestCase[]): string | undefined {

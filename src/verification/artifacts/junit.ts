@@ -5,8 +5,7 @@ import { shortened } from '../../foundation/phrases.ts';
 
 export interface TestCase {
   readonly name: string;
-  /** `skipped`: the command has succeeded, but was not asked to check anything. */
-  readonly result: 'valid' | 'invalid' | 'unknown' | 'skipped';
+  readonly result: 'valid' | 'invalid' | 'unknown';
   readonly message: string;
   /** The details of the result. GitLab shows this instead of the message. */
   readonly text: string;
@@ -41,7 +40,7 @@ export function formatJunit({ name, startedAt, elapsedMs, cases }: TestSuite): s
   return [
     '<?xml version="1.0" encoding="UTF-8"?>',
     `<testsuites${attributes(totals)}>`,
-    `  <testsuite${attributes({ ...totals, skipped: count('skipped'), timestamp })}>`,
+    `  <testsuite${attributes({ ...totals, skipped: 0, timestamp })}>`,
     ...cases.flatMap((each) => [
       `    <testcase${attributes({ classname: name, name: each.name, time })}>`,
       `      ${resultElement(each)}`,
@@ -56,7 +55,6 @@ function resultElement({ result, message, text }: TestCase): string {
   const lines = text.split('\n').map((line) => shortened(line, lineLengthMax));
   const content = escaped(shortened(lines.join('\n'), textLengthMax));
   if (result === 'valid') return `<system-out>${content}</system-out>`;
-  if (result === 'skipped') return `<skipped${attributes({ message })}/>`;
   const tag = result === 'invalid' ? 'failure' : 'error';
   return `<${tag}${attributes({ message, type: result })}>${content}</${tag}>`;
 }

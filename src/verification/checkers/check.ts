@@ -2,7 +2,7 @@
 // workload. Only a history in which operations completed, and that was read as a whole, is valid.
 
 import { groupBy } from '../../foundation/arrays.ts';
-import { coverageOf } from './coverage.ts';
+import { coverageOf, observesValue } from './coverage.ts';
 import { type Evidence, noEvidence, omissionReasons, withNothingChecked } from './evidence.ts';
 import {
   type History,
@@ -22,7 +22,8 @@ import { byKey, checkLinearizability } from './linearizability/linearizability.t
 import { multiRegister, mutex, register } from './linearizability/register.ts';
 import { checkMessageLogs } from './message-logs.ts';
 import { functionsOf, guarantees, modelNamed, type Workload, workloadOf } from './models.ts';
-import { checkFinalReads, readsEveryNode, warnOfHiddenLosses } from './replicas/final-reads.ts';
+import { describeUncertainTransfers } from './replicas/balances.ts';
+import { checkFinalReads, readsEveryNode } from './replicas/final-reads.ts';
 import { checkReplicatedSet } from './replicas/replicated-set.ts';
 import {
   type Anomaly,
@@ -61,7 +62,8 @@ export interface CheckOptions {
   /** Bank accounts may have a negative balance. */
   readonly allowNegative?: boolean;
   /**
-   * Reads may return values that the history never wrote. Default: true if the history is marked as partial.
+   * Reads may return values that the history never wrote. By default, a history that is marked as partial may
+   * begin with such a value in each key, and has no verdict if one appears later.
    */
   readonly allowUnwritten?: boolean | undefined;
   /** True if the values are pairs of a key and a value. Default: detected from the history. */
@@ -103,7 +105,7 @@ export function checkHistory(history: History, options: CheckOptions): HistoryRe
   const coverage = coverageOf(history, workload, result);
   const isTimed = !isTransactional(workload) || isolationNamed(isolation)?.timeMasks.length !== 1;
   return {
-    ...validOnlyWithEvidence(result, { history, isTimed, coverage }),
+    ...validOnlyWithEvidence(result, { history, workload, isTimed, coverage }),
     promise: promiseOf(workload, isolation, operations),
     skipped,
     evidence:
@@ -135,21 +137,27 @@ function promiseOf(workload: Workload, isolation: string, all: readonly Operatio
     : guarantees[workload];
 }
 
+const onlyWrites =
+  'nothing was read, so a lost write would not have been noticed; read the keys after writing them';
+
 /** Changes the verdict `valid` to `unknown` if too little was checked to support it. */
 function validOnlyWithEvidence(
   result: CheckerResult,
   facts: {
     readonly history: OperationHistory;
+    readonly workload: Workload;
     readonly isTimed: boolean;
     readonly coverage: Evidence;
   },
 ): CheckerResult {
-  const { history, isTimed, coverage } = facts;
+  const { history, workload, isTimed, coverage } = facts;
   if (result.verdict !== 'valid') return result;
   if (result.why !== undefined) return unknownResult(result, result.why);
   if (history.operations.every(({ outcome }) => outcome !== 'ok'))
     return unknownResult(result, 'no operation completed, so there is nothing to check');
   if (coverage.checked === 0) return unknownResult(result, 'no result could be checked');
+  if (workload === 'register' && !history.operations.some(observesValue))
+    return unknownResult(result, onlyWrites);
   if (history.hasNoCalls && isTimed)
     return unknownResult(result, 'the file has no calls (type invoke), only what they returned');
   const strange = history.skipped?.find(({ isUnderstood }) => !isUnderstood);
@@ -238,8 +246,7 @@ function checkNodes(whole: CheckCase): CheckerResult {
   const finals = checkFinalReads(workload, operations, reads);
   if (result.verdict !== 'invalid') {
     if (finals.length > 0) return resultOf(result, finals);
-    const warnings = [...(result.warnings ?? []), ...warnOfHiddenLosses(workload, operations)];
-    return { ...result, warnings };
+    return workload === 'bank' ? { ...describeUncertainTransfers(operations), ...result } : result;
   }
   const hasConverged = finals.length === 0 && reads.length > 0;
   if (workload === 'counter' && hasConverged && isOnlyStale(operations))
@@ -259,7 +266,7 @@ function checkKeys(whole: CheckCase): CheckerResult {
   });
   const worst =
     results.find(({ verdict }) => verdict === 'invalid') ??
-    results.find(({ verdict }) => verdict === 'unknown') ??
+    results.find(({ why }) => why !== undefined) ??
     results[0];
   return { ...(worst ?? check(whole)), operations: history.operations.length };
 }
@@ -306,6 +313,7 @@ function check({ history, workload, isolation, options }: CheckCase): CheckerRes
         return checkStore(operations, {
           conventions: { ...conventions, initials },
           allowUnwritten,
+          hasOtherWriters: options.allowUnwritten === true,
           budget,
         });
       return checkLinearizability({

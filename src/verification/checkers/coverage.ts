@@ -29,13 +29,10 @@ export function coverageOf(
   }
   const omitted = Object.entries(reasons).map(([reason, count]) => ({ reason, operations: count }));
   const counts = { operations: operations.length, answered, checked, omitted };
-  const isWriteOnly = workload === 'register' && checked > 0 && !operations.some(observesValue);
-  return { ...noEvidence, ...counts, warnings: isWriteOnly ? [...warnings, writeOnly] : warnings };
+  return { ...noEvidence, ...counts, warnings };
 }
 
-const writeOnly = 'nothing was read, so a lost write would not have been noticed';
-
-function observesValue(operation: Operation): boolean {
+export function observesValue(operation: Operation): boolean {
   const { f, outcome } = operation;
   if (outcome !== 'ok') return false;
   return f === 'txn' ? stepsOf(operation).some(([step]) => step === 'r') : !blindWrites.includes(f);

@@ -119,7 +119,7 @@ export function withContext(evidence: Evidence, context: RunContext): Evidence {
     checked: evidence.checked,
     omitted: mergeOmissions([...evidence.omitted, ...omitted]),
     faults,
-    warnings: [...warnings, ...faultWarnings(context.faults ?? null)],
+    warnings,
     ...(recovery && { recovery }),
   };
 }
@@ -164,17 +164,18 @@ export function missedAllFaults(faults: FaultEvidence | null): boolean {
   return faults.requested.every((kind) => !(kind in faults.effective));
 }
 
-function faultWarnings(faults: FaultEvidence | null): readonly string[] {
-  if (faults === null || !missedAllFaults(faults)) return [];
-  const kinds = faults.requested.map(faultName).join(', ');
-  return [`none of the requested faults took effect (${kinds}), so they were not tested`];
-}
+/** For faults that the user has injected one by one, instead of with --faults. */
+export const remedyForOwnFaults = 'send traffic that they can hit, or leave them out';
 
-/** Names the requested faults that had no effect while others had. If none had any, `withContext` warns. */
-export function untestedFaultWarnings({ requested, effective }: FaultEvidence): readonly string[] {
-  const missed = new Set(requested.filter((kind) => !(kind in effective)).map(faultName));
-  if (missed.size === 0 || missedAllFaults({ requested, effective })) return [];
-  return [`these faults never took effect, so they were not tested: ${[...missed].join(', ')}`];
+/** Names the requested faults that never took effect. A run with such a fault is not valid. */
+export function describeUntestedFaults(
+  faults: FaultEvidence | null,
+  remedy = 'leave them out of --faults, or use a longer --duration',
+): string | null {
+  const missed = faults?.requested.filter((kind) => !(kind in faults.effective)) ?? [];
+  if (missed.length === 0) return null;
+  const names = [...new Set(missed.map(faultName))].join(', ');
+  return `these faults never took effect, so they were not tested: ${names}; ${remedy}`;
 }
 
 /** For example `kill 2, split 1`. */

@@ -8,7 +8,7 @@
 import { isLargeInteger } from '../../foundation/input/exact-json.ts';
 import type { Operation } from './history/history.ts';
 import { canonical, isList, isMap, type Json, type JsonMap } from './history/json.ts';
-import { type Anomaly, type CheckerResult, resultOf, unknownResult } from './result.ts';
+import { type Anomaly, type CheckerResult, resultOf, unknownResult, withDoubt } from './result.ts';
 
 /** An offset beyond 2^53, such as a time in nanoseconds, is kept as its digits. */
 export type Offset = number | string;
@@ -68,8 +68,10 @@ export function checkMessageLogs(operations: readonly Operation[]): CheckerResul
   const lists = done('list_committed_offsets');
   const hasListed = lists.some(({ output }) => Object.values(fieldsOf(output)).some(Boolean));
   const isUntested = done('commit_offsets').length > 0 && !hasListed;
-  const warning = 'no committed offset was ever listed; that commits are kept is not checked';
-  return { ...resultOf(about, anomalies), warnings: isUntested ? [warning] : [] };
+  const doubt =
+    'no committed offset was ever listed, so a lost commit would not have been noticed; ' +
+    'list_committed_offsets must return what commit_offsets has stored';
+  return withDoubt(resultOf(about, anomalies), isUntested && doubt);
 }
 
 const fieldsOf = (value: Json): JsonMap => (isMap(value) ? value : {});

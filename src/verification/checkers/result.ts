@@ -23,7 +23,10 @@ export interface CheckerResult {
   readonly model: string;
   /** Number of operations in the history. */
   readonly operations: number;
-  /** One sentence: what is violated, or why there is no verdict. */
+  /**
+   * One sentence: what is violated, or why there is no verdict. A checker that has found no violation sets it
+   * if that proves too little, and `checkHistory` then changes the verdict to `unknown`.
+   */
   readonly why?: string;
   /** Further explanation, one step per line. */
   readonly story?: readonly string[];
@@ -82,6 +85,11 @@ export function withFindings(result: HistoryResult, findings: RunFindings): Hist
   }
   if (doubt === null || result.verdict === 'invalid') return { ...result, evidence };
   return { ...result, evidence, verdict: 'unknown', why: doubt };
+}
+
+/** Adds a reason why the result proves too little, unless it already has another explanation. */
+export function withDoubt(result: CheckerResult, why: string | false): CheckerResult {
+  return why === false || result.why !== undefined ? result : { ...result, why };
 }
 
 export function validResult(about: Subject): CheckerResult {

@@ -1,9 +1,10 @@
 // Checks of particular workloads, each in one pass over the history: counters, values that only have to
 // converge, bank accounts, long forks, comments, echoes and ids.
 
+import { count } from '../../foundation/phrases.ts';
 import type { Operation } from './history/history.ts';
 import { canonical, isList, isMap, type Json, type JsonMap, show } from './history/json.ts';
-import { type Anomaly, type CheckerResult, resultOf, unknownResult } from './result.ts';
+import { type Anomaly, type CheckerResult, resultOf, unknownResult, withDoubt } from './result.ts';
 import { additiveResult, checkSetRead, findUnexpected, indexAdds, setReadOf } from './set.ts';
 
 // Checks a counter: the value of a read must lie between the lowest and the highest value that the
@@ -16,7 +17,31 @@ export function checkCounter(operations: readonly Operation[]): CheckerResult {
     return unknownResult(about, 'no read completed, so there is nothing to check');
   const adds = operations.filter(({ f, outcome }) => f === 'add' && outcome !== 'fail');
   const anomalies = reads.flatMap((read) => checkBounds(read, boundsOf(read, adds)));
-  return additiveResult(about, anomalies, { reads, adds });
+  const result = additiveResult(about, anomalies, { reads, adds });
+  return withDoubt(result, describeHiddenLosses(reads.slice(-1), adds));
+}
+
+/**
+ * A sum does not show which additions it includes. So one with an unknown outcome can stand in for an
+ * acknowledged one that was lost, unless the final reads include them all.
+ */
+function describeHiddenLosses(
+  finals: readonly Operation[],
+  operations: readonly Operation[],
+): string | false {
+  for (const { output, line, return: end } of finals) {
+    const adds = operations.filter(
+      ({ f, outcome, call }) => f === 'add' && outcome !== 'fail' && call < (end ?? Infinity),
+    );
+    const unknown = adds.filter(({ outcome }) => outcome === 'unknown').length;
+    const total = adds.reduce((sum, { input }) => sum + Number(input), 0);
+    if (unknown > 0 && Number(output) !== total)
+      return (
+        `${count(unknown, 'addition')} with an unknown outcome can hide a lost one: the read on line ` +
+        `${line} returned ${show(output)} of ${total}; test a set, whose reads show each element`
+      );
+  }
+  return false;
 }
 
 /** For a counter that only grows: true if every wrong read is too low, as a stale one would be. */
@@ -58,7 +83,9 @@ function checkBounds(read: Operation, { least, most }: Bounds): readonly Anomaly
 // that with `:final? true`. An earlier read is wrong only if no delay can explain it.
 
 export function checkConvergingCounter(operations: readonly Operation[]): CheckerResult {
-  return checkConverged('converging-counter', operations, checkSum, findInventedSums);
+  const result = checkConverged('converging-counter', operations, checkSum, findInventedSums);
+  const finals = operations.filter(({ isFinal, outcome }) => isFinal && outcome === 'ok');
+  return withDoubt(result, describeHiddenLosses(finals, operations));
 }
 
 export function checkConvergingSet(operations: readonly Operation[]): CheckerResult {

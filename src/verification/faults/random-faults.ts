@@ -48,6 +48,11 @@ export function parseFaultKinds(text: string | undefined): readonly RandomFaultK
 /** Network faults that may also be injected during another fault, because some bugs need two at once. */
 const noises: readonly RandomFaultKind[] = ['slow', 'flaky', 'dup', 'reorder'];
 
+/** True for the kinds of faults that hit only messages between nodes. */
+export function isLinkKind(kind: string): boolean {
+  return ['partition', 'isolate', ...noises].includes(kind);
+}
+
 const lastsMs = [500, 3000] as const;
 /** A fault ends by itself after this time, in case nobody ends it. */
 const lastsMsMax = 2 * lastsMs[1];
@@ -80,20 +85,23 @@ interface RandomFaultOptions {
   readonly onFirstRoundOver?: () => void;
 }
 
-/** Resolves when `isOver` is true and the last fault has ended. */
+/** Resolves when `isOver` is true, each kind has had its chance, and the last fault has ended. */
 export async function injectRandomFaults(options: RandomFaultOptions): Promise<FaultCounts> {
-  const { system, random, kinds, intervalMs, isOnce, isOver } = options;
+  const { system, random, kinds, intervalMs, isOnce, isOver, isCutOff } = options;
   const lengthMs = ([min, max]: readonly [number, number]): number =>
     intervalMs === undefined
       ? random.between(min, max)
       : random.between(0, Math.ceil(2 * intervalMs));
   const injected = system.adapter === undefined && !isOnce ? [] : await injectFirstRound(options);
-  options.onFirstRoundOver?.();
+  const isTooShort = system.adapter !== undefined && injected.length === 0;
+  const untested = () => (isOnce || isTooShort ? [] : untestedKinds(options, injected));
   if (injected.length > 0) await sleepUntil(system, lengthMs(restMs), isOver);
-  while (!isOnce && !isOver() && kinds.length > 0) {
-    const aimed = await resolveLeader(options);
+  while (!isOnce && !isCutOff() && kinds.length > 0) {
+    const due = untested();
+    if (due.length === 0) options.onFirstRoundOver?.();
+    const aimed = due.length === 0 && isOver() ? null : await resolveLeader(options);
     if (aimed === null) break;
-    const kind = pick(random, kinds);
+    const kind = pick(random, due.length > 0 ? due : kinds);
     const noise = noises.filter((each) => each !== kind && kinds.includes(each));
     const companion = random.chance(0.5) ? shuffled(random, noise)[0] : undefined;
     const started: StartedFault[] = [];
@@ -102,11 +110,29 @@ export async function injectRandomFaults(options: RandomFaultOptions): Promise<F
       started.push(await (isSymmetric ? beginSymmetricSplit(system, random) : begin(aimed, each)));
     }
     injected.push(...started.map(({ effect }) => effect));
-    await sleepUntil(system, lengthMs(lastsMs), isOver);
+    // A fault that is due outlasts the time of the run, and does so longer with each try.
+    const tries = due.length > 0 ? injected.filter((each) => each.kind === kind).length : 0;
+    const earliestMs = system.nowMs() + tries * lastsMs[0];
+    const mayEnd = () => isCutOff() || (isOver() && system.nowMs() >= earliestMs);
+    await sleepUntil(system, lengthMs(lastsMs), mayEnd);
     for (const { end } of started) await end();
     await sleepUntil(system, lengthMs(restMs), isOver);
   }
+  options.onFirstRoundOver?.();
   return countFaults(system, injected);
+}
+
+/** How often a kind of fault gets precedence. One that meets no traffic may never take effect. */
+const triesMax = 4;
+
+/** Returns the kinds that must still take effect. They come first, and the run waits for them. */
+function untestedKinds(
+  { system, kinds }: RandomFaultOptions,
+  all: readonly InjectedEffect[],
+): readonly RandomFaultKind[] {
+  const { injected, effective } = countFaults(system, all);
+  const triesOf = (kind: string) => (system.usesLinks === false && isLinkKind(kind) ? 1 : triesMax);
+  return kinds.filter((kind) => !(kind in effective) && (injected[kind] ?? 0) < triesOf(kind));
 }
 
 /**

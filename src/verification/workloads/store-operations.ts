@@ -2,6 +2,7 @@
 
 import { pick, type Random } from '../../core/model/random.ts';
 import type { Db, Transaction } from '../../database/client/api.ts';
+import { DsysError } from '../../foundation/errors.ts';
 import type { ListStep, Operations, Register } from './operations.ts';
 
 export type Consistency = 'one' | 'quorum' | 'all';
@@ -17,6 +18,11 @@ interface StoreClient {
 }
 
 const viaShare = 0.25;
+/**
+ * A sum proves nothing after an addition with an unknown outcome. So the client keeps asking for the
+ * outcome, for longer than any fault lasts.
+ */
+const untilKnown = { timeoutMs: 30_000 };
 
 export function storeOperations(client: StoreClient): Operations {
   const { db, consistency } = client;
@@ -26,7 +32,7 @@ export function storeOperations(client: StoreClient): Operations {
     bank: bank(db),
     lock: { increment: (key, lock) => incrementWithLock(db, key, lock) },
     counter: {
-      add: (key, delta) => noted(client, db.incr(key, delta)),
+      add: (key, delta) => noted(client, db.incr(key, delta, untilKnown)),
       read: async (key) => Number((await noted(client, db.get(key, { consistency }))).text ?? 0),
     },
     // Every element has a key of its own.
@@ -132,13 +138,18 @@ function bank(db: Db): Operations['bank'] {
   };
 }
 
+/** Whether or not the lock was granted, the counter has not changed. */
+function failBeforeWrite(cause: unknown): never {
+  throw cause instanceof DsysError ? cause.with({ outcome: 'failed' }) : cause;
+}
+
 async function incrementWithLock(db: Db, key: string, lock: string): Promise<void> {
-  const held = await db.lock(lock, { ttlMs: 1000, waitMs: 2000 });
+  const held = await db.lock(lock, { ttlMs: 1000, waitMs: 2000 }).catch(failBeforeWrite);
   try {
     // The client itself refuses a lock object that was lost. Pass only the token, to test the nodes.
     const fence = { name: held.name, token: held.token };
     const { text } = await db.get(key, { fence });
-    await db.put(key, String(Number(text ?? 0) + 1), { fence });
+    await db.put(key, String(Number(text ?? 0) + 1), { fence, ...untilKnown });
   } finally {
     // Ignore a failed release. If the lock was lost, the fence has protected the counter.
     await held.release().catch(() => undefined);

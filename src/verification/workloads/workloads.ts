@@ -403,7 +403,7 @@ export async function runLoad<Client extends BaseClient>(options: {
   const isOver = () => isCutOff() || system.nowMs() >= startMs + plan.timeMs;
   let timeMs = Number.POSITIVE_INFINITY;
   const onFirstRoundOver = (): void => {
-    timeMs = Math.max(plan.timeMs, system.nowMs() - startMs);
+    timeMs = Math.min(timeMs, Math.max(plan.timeMs, system.nowMs() - startMs));
   };
   const random = seededRandom(`${plan.seed}/faults`);
   const { watchMs = 100 } = plan;

@@ -1,7 +1,7 @@
 // What a verdict says about its run, its faults and its nodes, and which calls a test's cluster checks.
 
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { Redis } from 'ioredis';
@@ -45,16 +45,31 @@ describe('dsys test', () => {
     expect(result).toMatchObject({ verdict: 'invalid', why: expect.stringContaining('null') });
   });
 
-  test('a split that meets no message says so, also later in check', async () => {
+  test('nodes that never talk to each other survive a split, with a warning that check repeats', async () => {
     const result = await tested('--duration 2s --faults split --timeout 60s --settle 60s');
     const evidence = {
       run: result.run,
       faults: { requested: ['partition'], effective: {} },
-      warnings: [expect.stringMatching(/^none of the requested faults took effect \(split\)/)],
+      warnings: [expect.stringMatching(/^the nodes never sent each other a message/)],
     };
     expect(result.faults.partition).toBeGreaterThan(0);
     expect(result.evidence).toEqual(expect.objectContaining(evidence));
     expect((await dsys('check')).evidence).toEqual(result.evidence);
+  });
+
+  test.each(['--settle 60s', '--simulate --seeds 1'])(
+    'nodes that talk, but not during a split, have no verdict: %s',
+    async (mode) => {
+      const result = await tested(`--duration 1s --faults split --timeout 60s ${mode}`, 'greets');
+      const why = expect.stringMatching(/^these faults never took effect.*: split;/);
+      expect(result).toMatchObject({ code: 2, verdict: 'unknown', why });
+    },
+  );
+
+  test('a request that a fault has dropped has certainly failed', async () => {
+    const { evidence } = await tested('--simulate --seeds 10 --faults clients');
+    const reasons = evidence.omitted.map(({ reason }: { reason: string }) => reason);
+    expect(reasons).toEqual(['failed without effect']);
   });
 
   test.each(['partition', 'slow', 'flaky', 'dup', 'reorder', 'clients'])(
@@ -78,7 +93,10 @@ test('check takes a test of a program only if it is newer than the cluster, and 
   expect(await dsys('check')).toMatchObject({ run: second.run });
   expect((await lab.shell('DSYS_CLUSTER=lab dsys check')).code).toBe(4);
   await lab.shell('dsys record on && dsys put a 1 --timeout 60s');
-  expect(await dsys('check')).toMatchObject({ code: 0, recording: true, operations: 1 });
+  expect(await dsys('check')).toMatchObject({ code: 2, recording: true, operations: 1 });
+  // The end of a recording that has only writes reads their keys.
+  await lab.succeed(['record', 'off']);
+  expect(await dsys('check')).toMatchObject({ code: 0, operations: 2 });
 });
 
 test('a workload whose node stays silent is not valid', async () => {
@@ -92,18 +110,58 @@ test('a workload whose node stays silent is not valid', async () => {
   });
 });
 
-test('a scenario that only injects faults is played, but has no verdict', async () => {
+test('a workload ends with a read of each key, and is not valid if a node has crashed', async () => {
+  await lab.up();
+  const { nodes } = await dsys('status');
+  process.kill(nodes[2].pid, 'SIGKILL');
+  await expect.poll(async () => (await dsys('status')).nodes[2].state).toBe('crashed');
+  await lab.succeed(['put', 'a', '1', '--timeout', '60s']);
+  const { code, why, history } = await dsys('workload register --duration 3s --rate 50');
+  expect([code, why]).toEqual([2, expect.stringMatching(/^node3 crashed/)]);
+  const lines = readFileSync(history, 'utf8').trim().split('\n');
+  expect(lines.slice(-4).map((line) => JSON.parse(line))).toMatchObject(
+    [0, 1, 2, 3].map((at) => ({ f: 'read', key: `1-register/0.${at}` })),
+  );
+});
+
+test('a scenario that only injects faults has no verdict', async () => {
   const path = join(lab.home, 'faults.yaml');
   writeFileSync(path, 'name: faults\nsteps: [{ pause: node1 }, { resume: node1 }]\n');
   expect(await dsys('play --fresh', path)).toMatchObject({
-    code: 0,
-    passed: true,
+    code: 2,
+    passed: false,
     verdict: 'unknown',
     evidence: { checked: 0, faults: { effective: { pause: 1 } } },
   });
 });
 
+test('a scenario whose split has no link to cut has no verdict', async () => {
+  const path = join(lab.home, 'split.yaml');
+  writeFileSync(
+    path,
+    'name: split\nnodes: 1\nsteps: [{ isolate: node1 }, { put: a, value: 1, within: 60s }]\n',
+  );
+  const why = expect.stringContaining('never took effect');
+  expect(await dsys('play --fresh', path)).toMatchObject({ code: 2, verdict: 'unknown', why });
+});
+
 describe('cluster.check()', () => {
+  test('reads the keys of a test that has only written', async () => {
+    await using cluster = await startCluster({ nodes: 1, timeoutMs: 200_000 });
+    await (await cluster.connect()).put('a', '100', patient);
+    await lab.jsonIn(cluster.home, ['corrupt', 'node1']);
+    await expect(cluster.check({ simulateMs: 0 })).rejects.toMatchObject({
+      details: { verdict: 'invalid' },
+    });
+  });
+
+  test('has no verdict if a fault has met nothing', async () => {
+    await using cluster = await startCluster({ nodes: 1, timeoutMs: 200_000 });
+    await (await cluster.connect()).incr('n', 1, patient);
+    await lab.jsonIn(cluster.home, ['isolate', 'node1']);
+    await expect(cluster.check()).rejects.toThrow(/no verdict: these faults never took effect/);
+  });
+
   test('checks TTLs, increments without a response, and transactions', async () => {
     await using cluster = await startCluster({ timeoutMs: 200_000 });
     const db = await cluster.connect();

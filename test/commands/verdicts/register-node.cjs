@@ -9,6 +9,8 @@ require('node:readline')
   .on('line', (line) => {
     const { src, dest: self, body } = JSON.parse(line);
     const send = (dest, fields) => console.log(JSON.stringify({ src: self, dest, body: fields }));
+    if (body.type === 'hello') return;
+    if (body.type === 'init' && bug === 'greets' && self === 'n1') send('n2', { type: 'hello' });
     if (body.type === 'init') return send(src, { type: 'init_ok', in_reply_to: body.msg_id });
     if (bug === 'idle') return;
     if (bug === 'goes-silent' && self === 'n2' && Date.now() - startMs > 500) return;

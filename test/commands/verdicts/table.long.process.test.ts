@@ -87,8 +87,8 @@ const ways: Readonly<Record<string, (system: System) => Promise<Verdict>>> = {
     await lab.up('--nodes', '1');
     if (system === 'broken') await run('corrupt node1 --how wrong-value');
     if (system === 'idle') await run('clients refuse node1');
-    const { code } = await lab.run('workload counter --duration 2s --seed 1'.split(' '));
-    expect(code).toBe(system === 'idle' ? 2 : 0);
+    const { verdict } = await verdictOf('workload counter --duration 2s --seed 1');
+    expect(verdict).toBe(verdicts[system]);
     return verdictOf('check');
   },
 

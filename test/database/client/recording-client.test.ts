@@ -28,7 +28,7 @@ let write: Write;
 
 beforeEach(() => {
   home = mkdtempSync(join(tmpdir(), 'dsys-recorder-'));
-  cluster = { paths: clusterPaths('lab', home), nodes: [] };
+  cluster = { paths: clusterPaths('lab', home), nodes: [], file: {} };
   mkdirSync(cluster.paths.root);
   startRecording(cluster);
   write = recordTo(cluster.paths.recording);
@@ -67,7 +67,8 @@ it('checks the calls of several clients, and reports values that are older than 
 });
 
 it.each([
-  [undefined, 'valid', /"200" in key "a"; either a client was not recorded, or a node invented/],
+  [undefined, 'unknown', /"200" in key "a"; either a node invented .* a client was not recorded/],
+  [true, 'valid', /"200" in key "a"; assumed to come from a client that was not recorded/],
   [false, 'invalid', /read "200", which was never written/],
 ])('with allowUnwritten %s, an invented value is %s, and named', async (allow, expected, words) => {
   const { store, db } = recordedStore();
@@ -172,9 +173,10 @@ it('records a program that runs already, and stops with the recording', async ()
   await recorded.put('a', '1');
   isOn = true;
   await recorded.put('a', '3');
+  await recorded.get('a');
   isOn = false;
   await recorded.put('a', '2');
-  expect(verdict()).toMatchObject({ operations: 1, result: { verdict: 'valid' } });
+  expect(verdict()).toMatchObject({ operations: 2, result: { verdict: 'valid' } });
 });
 
 it.each([
@@ -207,9 +209,17 @@ it('does not spoil the next recording if a client writes while there is none', a
   expect(verdict().operations).toBe(1);
 });
 
-it('warns if nothing was read', async () => {
+it('has no verdict if nothing was read', async () => {
   await recordedStore().db.put('a', '1');
-  expect(verdict().result.evidence.warnings).toEqual([expect.stringMatching(/nothing was read/)]);
+  expect(verdict().result).toMatchObject({
+    verdict: 'unknown',
+    why: expect.stringMatching(/^nothing was read/),
+  });
+});
+
+it('says on etcd that its own clients are not recorded', () => {
+  cluster = { ...cluster, file: { etcd: { url: 'etcd://127.0.0.1:1' } as never } };
+  expect(verdict().result.evidence.warnings).toEqual([expect.stringContaining('etcdctl')]);
 });
 
 it('says that a recording has gaps if a client could not write to it', async () => {

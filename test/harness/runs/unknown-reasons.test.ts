@@ -42,7 +42,11 @@ test('if faults also hit the application, the doubt says that those at its serve
 });
 
 test.each([
-  ['a requested power cut did not happen', 0, /^the run ended before its first power cut/],
+  [
+    'a requested power cut did not happen',
+    0,
+    /never took effect, so they were not tested: power-cut;/,
+  ],
   ['most outcomes are unknown', 3, /^more operations have .* the most frequent error: reset$/],
 ])('the doubt when %s', async (_, unknown, doubt) => {
   const done = ['add', 'read'].map((f) => ({ f, call: 15, outcome: 'ok' }));

@@ -123,6 +123,15 @@ test('faults that can hit nothing do not pass', async () => {
   expect(details).toMatchObject({ verdict: 'unknown', evidence: { checked: 5 } });
 });
 
+test('one requested fault that hits nothing is enough not to pass', async () => {
+  const { message, details } = await failure(
+    { seeds: 5, faults: ['delay', 'crash'] },
+    async (world) => (await world.connect()).put('a', '1').catch(() => undefined),
+  );
+  expect(message).toMatch(/^some of the requested faults never took effect .*\(crash\)/);
+  expect(details).toMatchObject({ verdict: 'unknown' });
+});
+
 test('the calls of setup, and calls that are refused, are no evidence', async () => {
   const setup: Program = async ({ connect }) => (await connect()).put('a', '1');
   const { message } = await failure({ seeds: 5, faults: [], setup }, async ({ connect }) =>

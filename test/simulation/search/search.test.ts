@@ -64,5 +64,5 @@ test('the faults and operations of runs without a verdict are no evidence', asyn
     length > 5 ? { verdict: 'unknown', evidence: { ...run, faults } } : { evidence: run },
   );
   expect(evidence).toMatchObject({ operations: 20, checked: 5, omitted: [{ operations: 15 }] });
-  expect(evidence.warnings).toEqual([expect.stringMatching(/^none of the requested faults/)]);
+  expect(evidence.faults?.effective).toEqual({});
 });

@@ -171,7 +171,16 @@ describe('dsys check', () => {
       txn(0, 'ok', left),
       txn(1, 'ok', right),
     ];
-    const text = skew.join('\n');
+    const blind = await check(skew.join('\n'), '--isolation', 'snapshot-isolation');
+    expect(blind).toMatchObject({
+      exitCode: 2,
+      stdout: expect.stringMatching(/forgets all writes/),
+    });
+    const text = [
+      ...skew,
+      txn(0, 'invoke', [['r', 'x', null]]),
+      txn(0, 'ok', [['r', 'x', [1]]]),
+    ].join('\n');
     expect((await check(text)).stdout).toContain('G2, a cycle of 2 transactions');
     expect((await check(text, '--isolation', 'snapshot-isolation')).exitCode).toBe(0);
     expect((await check(text, '--model', 'snapshot-isolation')).exitCode).toBe(0);

@@ -46,3 +46,15 @@ test('an expiry does not excuse a value that was lost before it', () => {
   expect(checked([...start, read('2'), read(null)]).verdict).toBe('valid');
   expect(checked([...start, read(null), read(null)]).verdict).toBe('invalid');
 });
+
+test('transactions have no verdict if none of their reads can be matched with a write', () => {
+  const both = (f: string, value: string) => txn([f, 'a', value], [f, 'b', value]);
+  const concurrent = (value: string) => ({ ...both('w', value), client: 2, call: 0 });
+  const resultAfter = (value: string) =>
+    checked([both('w', '1'), concurrent(value), both('r', '1')]);
+  expect(resultAfter('1')).toMatchObject({
+    verdict: 'unknown',
+    why: expect.stringMatching(/^all 2 reads match/),
+  });
+  expect(resultAfter('2').verdict).toBe('valid');
+});

@@ -95,3 +95,37 @@ test.each([[['a', 'b']], [['b', 'c']]])(
     expect([...hit].sort()).toEqual(targets);
   },
 );
+
+/** Injects faults for a millisecond into nodes without an adapter. `hitsAt` is the first try that hits. */
+function injectBriefly(hitsAt: number) {
+  let nowMs = 0;
+  const effects: unknown[] = [];
+  const system = {
+    nodes: ['a', 'b', 'c'],
+    consensus: 'raft',
+    nowMs: () => nowMs,
+    async sleep(ms: number) {
+      nowMs += ms;
+    },
+    act: async () => undefined,
+    async inject(effect: unknown) {
+      effects.push(effect);
+      return async () => undefined;
+    },
+    hasHit: (effect: unknown) => effects.indexOf(effect) + 1 >= hitsAt,
+  } as unknown as SystemUnderTest;
+  const kinds = ['kill', 'pause', 'partition'] as const;
+  const limits = { isOver: () => nowMs >= 1, isCutOff: () => false };
+  return injectRandomFaults({ system, random: seededRandom(1), kinds, ...limits });
+}
+
+test('a run outlasts its time until each kind of fault has taken effect', async () => {
+  expect(await injectBriefly(3)).toEqual({
+    injected: { kill: 1, pause: 1, partition: 3 },
+    effective: { kill: 1, pause: 1, partition: 1 },
+  });
+});
+
+test('a run gives up on a kind of fault that never takes effect', async () => {
+  expect((await injectBriefly(Infinity)).effective).toEqual({ kill: 1, pause: 1 });
+});

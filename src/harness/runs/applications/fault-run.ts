@@ -14,7 +14,6 @@ import { nodeId } from '../../../core/model/ids.ts';
 import { type Random, seededRandom } from '../../../core/model/random.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
-import { faultName } from '../../../foundation/faults/kinds.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import { formatDuration } from '../../../foundation/units.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
@@ -155,12 +154,10 @@ class FaultRun {
     await this.stopWatching();
     const warnings = [
       ...this.#system.warnings(),
-      ...(finding === null
-        ? [...this.#untestedServices(), ...this.#untestedFaults(), ...this.#uncheckedApplications()]
-        : []),
+      ...(finding === null ? [...this.#untestedServices(), ...this.#uncheckedApplications()] : []),
     ];
-    const doubt = finding === null ? await this.#findDoubt() : null;
-    if (finding === null && doubt === null) warnings.push(...(await this.#findUnusedRecipes()));
+    const doubt =
+      finding === null ? ((await this.#findDoubt()) ?? (await this.#findUnusedRecipe())) : null;
     const sum = (outcome: 'ok' | 'fail') =>
       this.#checks.reduce((total, { outcomes }) => total + outcomes[outcome], 0);
     return {
@@ -185,14 +182,6 @@ class FaultRun {
     return names.length === 0
       ? []
       : [`no fault hit these services, so they were not tested: ${names.join(', ')}`];
-  }
-
-  #untestedFaults(): readonly string[] {
-    const { effective } = sumOf(this.#phases);
-    const kinds = this.#plan.faults.filter((kind) => !(kind in effective)).map(faultName);
-    return kinds.length === 0
-      ? []
-      : [`these faults were not tested: ${kinds.join(', ')}; use a longer --duration`];
   }
 
   #uncheckedApplications(): readonly string[] {
@@ -359,14 +348,14 @@ class FaultRun {
     return null;
   }
 
-  /** With several recipes, the request may use only some of them. */
-  async #findUnusedRecipes(): Promise<readonly string[]> {
+  /** With several recipes, the request may use only some of them. Faults at the others test nothing. */
+  async #findUnusedRecipe(): Promise<string | null> {
     const { recipes = [], services } = serversOf(this.#cluster);
-    const warnings = [];
     for (const recipe of recipes.length > 1 ? recipes : []) {
       const nodes = services
         .filter(({ name }) => recipe.services.includes(name))
         .flatMap(nodesOfService);
+      if (!this.#system.wasHit(nodes)) continue;
       const others = services.flatMap(nodesOfService).filter((node) => !nodes.includes(node));
       const groups = [others.map(nodeId), nodes.map(nodeId)];
       const end = await this.#system.inject({
@@ -379,11 +368,12 @@ class FaultRun {
         end,
       );
       if (failures.every((failure) => failure === null))
-        warnings.push(
-          `requests also succeed without ${nodes.join(', ')}, so reconnecting there is not tested`,
+        return (
+          `requests also succeed without ${nodes.join(', ')}, so reconnecting there is not tested; ` +
+          'choose a --ready that uses them, or name the other servers in --target'
         );
     }
-    return warnings;
+    return null;
   }
 
   async #watchLeaders(): Promise<void> {

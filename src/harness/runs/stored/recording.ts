@@ -4,8 +4,10 @@
 import { closeSync, existsSync, mkdirSync, openSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Cluster } from '../../../cluster/cluster.ts';
+import { withConnection } from '../../../cluster/connection.ts';
 import { type ClusterEvent, readEvents } from '../../../cluster/events.ts';
 import { activeFaults, lostBy } from '../../../cluster/faults/faults.ts';
+import type { Db } from '../../../database/client/api.ts';
 import {
   noticeMsMax,
   nowMicros,
@@ -18,22 +20,25 @@ import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
 import {
   countsOf,
+  describeUntestedFaults,
   type FaultEvidence,
-  type RunContext,
+  remedyForOwnFaults,
 } from '../../../verification/checkers/evidence.ts';
 import {
   formatHistory,
   historyEvents,
 } from '../../../verification/checkers/history/write-history.ts';
+import type { RunFindings } from '../../../verification/checkers/result.ts';
 import {
   callsSince,
   latestCalls,
+  mayHaveWritten,
   operationsOf,
 } from '../../../verification/recordings/recorded-calls.ts';
 import { needsLink } from '../../../verification/system-under-test.ts';
 import { createRun, type Run, saveHistory, saveSummary } from './runs.ts';
 
-type Recorded = Pick<Cluster, 'paths' | 'nodes'>;
+type Recorded = Pick<Cluster, 'paths' | 'nodes'> & { readonly file: Pick<Cluster['file'], 'etcd'> };
 
 export interface RecordingStart {
   /** Milliseconds since the epoch. */
@@ -76,6 +81,27 @@ export function startRecording(cluster: Recorded, isPermanent = false): boolean 
 export function lastRecordedMs({ paths }: Recorded): number | null {
   const calls = statSync(join(paths.recording, recordingFiles.calls), { throwIfNoEntry: false });
   return calls?.mtimeMs ?? null;
+}
+
+const keysReadMax = 1000;
+
+/**
+ * Reads the written keys if no call has read anything, because writes alone cannot be checked. The reads are
+ * recorded like any others, so one that fails only leaves the history without a verdict.
+ */
+export async function readBackWrites(
+  cluster: Cluster,
+  calls: readonly RecordedCall[],
+): Promise<void> {
+  if (calls.some(({ f, outcome }) => f === 'read' && outcome === 'ok')) return;
+  const written = calls.filter(mayHaveWritten).flatMap(({ accesses }) => accesses);
+  if (written.length === 0 || written.some((each) => 'read' in each || 'delta' in each)) return;
+  const keys = [...new Set(written.map(({ key }) => key))].slice(-keysReadMax);
+  const read = (db: Db) =>
+    Promise.allSettled(keys.map((key) => db.get(key, { consistency: 'quorum' })));
+  await withConnection(cluster, read).catch((cause) => {
+    if (!(cause instanceof DsysError)) throw cause;
+  });
 }
 
 /** Saves the calls as a run. */
@@ -148,8 +174,12 @@ export interface RecordedHistory {
   readonly answered: number;
   /** The keys that cannot be checked. */
   readonly excluded: readonly string[];
-  readonly context: RunContext;
+  readonly context: RunFindings;
 }
+
+/** etcd could tell of their writes, but not of their reads. So every verdict says this. */
+const unrecordedEtcdClients =
+  "the calls of etcd's own clients, such as etcdctl, are not recorded, so they are not checked";
 
 /**
  * Converts a recording to a history. `isComplete` means that the cluster started empty and all its clients
@@ -163,6 +193,8 @@ export function historyOfRecording(
   const events = readEvents(cluster.paths);
   const clocks = { startMicros: start.micros, driftMs: driftMsOf(start, events) };
   const { operations, context, excluded } = operationsOf(callsSince(calls, start.micros), clocks);
+  const faults = faultsOf(cluster, start, events);
+  const doubt = describeUntestedFaults(faults, remedyForOwnFaults);
   return {
     history: formatHistory('intervals', operations, historyEvents(events, start.at), {
       isComplete,
@@ -170,7 +202,12 @@ export function historyOfRecording(
     operations: operations.length,
     answered: operations.filter(({ outcome }) => outcome !== 'unknown').length,
     excluded,
-    context: { ...context, faults: faultsOf(cluster, start, events) },
+    context: {
+      ...context,
+      faults,
+      doubt,
+      warnings: cluster.file.etcd ? [unrecordedEtcdClients] : [],
+    },
   };
 }
 

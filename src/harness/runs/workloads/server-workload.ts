@@ -13,7 +13,7 @@ import { DsysError } from '../../../foundation/errors.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import { formatDuration } from '../../../foundation/units.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
-import { leaderTarget } from '../../../verification/faults/random-faults.ts';
+import { isLinkKind, leaderTarget } from '../../../verification/faults/random-faults.ts';
 import {
   countSequentialWrites,
   findAnsweredWhileDown,
@@ -54,7 +54,6 @@ export interface ServerRun {
 }
 
 const retryMs = 50;
-const linkFaults = ['partition', 'isolate', 'slow', 'flaky'];
 /** How long a node may take to call another one after a request. */
 const callMs = 250;
 /** The first random fault comes after this many microseconds. */
@@ -214,7 +213,7 @@ class ServerWorkload {
   async #lookForBypass(): Promise<void> {
     const { cluster, workload, recorder } = this.#work;
     const faults = Object.entries(this.#faults.effective);
-    const others = faults.filter(([kind]) => !linkFaults.includes(kind));
+    const others = faults.filter(([kind]) => !isLinkKind(kind));
     if (others.length === faults.length) return;
     const { length } = recorder.operations;
     this.#clients.stopCountingErrors();

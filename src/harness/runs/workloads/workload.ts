@@ -8,6 +8,7 @@ import { notOurProcess } from '../../../cluster/processes/node-actions.ts';
 import { liveProcess } from '../../../cluster/processes/node-process.ts';
 import { readExitRecord, readLastAction } from '../../../cluster/processes/processes.ts';
 import { serverNodes, upstreamOf } from '../../../cluster/services/layout.ts';
+import { crashedNodes } from '../../../cluster/status/probe.ts';
 import { pause, type WaitProgress, waitUntil } from '../../../cluster/wait-until.ts';
 import type { ReplicaHash } from '../../../core/model/status.ts';
 import type { Db, NodeAnswer } from '../../../database/client/api.ts';
@@ -26,10 +27,8 @@ import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
 import { formatDuration } from '../../../foundation/units.ts';
 import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
 import {
-  type Evidence,
+  describeUntestedFaults,
   type RunContext,
-  uncheckedEvidence,
-  untestedFaultWarnings,
 } from '../../../verification/checkers/evidence.ts';
 import {
   formatHistory,
@@ -65,6 +64,7 @@ import {
   runOnServers,
   type ServerRun,
 } from './server-workload.ts';
+import { describeCrash } from './workload-system.ts';
 
 const watchMs = 100;
 /** The shortest time without a successful write that can cause a warning. Less is an ordinary failover. */
@@ -87,10 +87,6 @@ export interface WorkloadResult extends Partial<Pick<ServerRun, 'errors' | 'fail
   readonly faults: Readonly<Record<string, number>>;
   /** The result of comparing the replicas, or null if dsys cannot compare those of these servers. */
   readonly settled: Settled | null;
-  /** Why the run cannot be valid, whatever its history shows; null: it can. */
-  readonly doubt: string | null;
-  /** The evidence of the run, before any operation has been checked. */
-  readonly evidence: Evidence;
 }
 
 interface WorkloadOptions {
@@ -133,9 +129,10 @@ export async function runWorkload(
           )),
         }
       : await runOnStore(work, startedAt);
-    const { faults, settled, errors, failovers, doubt, distrust } = played;
+    const { faults, settled, errors, failovers, distrust } = played;
     const { model } = workload;
     const context = contextOf(work, played, startedAt);
+    const doubt = played.doubt ?? describeUntestedFaults(context.faults ?? null);
     const findings = {
       difference: settled?.difference ?? null,
       doubt,
@@ -147,14 +144,8 @@ export async function runWorkload(
       ...findings,
       ...context,
     });
-    const operations = tally(recorder.operations);
-    const counts = {
-      operations: recorder.operations.length,
-      answered: operations.ok + operations.fail,
-    };
-    const evidence = uncheckedEvidence(counts, { ...context, run: run.name });
-    const facts = { faults: faults.injected, failovers, settled, doubt, ...(errors && { errors }) };
-    return { run, prefix, model, operations, ...facts, evidence };
+    const facts = { faults: faults.injected, failovers, settled, ...(errors && { errors }) };
+    return { run, prefix, model, operations: tally(recorder.operations), ...facts };
   } finally {
     over.abort();
     await recording;
@@ -180,11 +171,7 @@ function contextOf(
       requested.length > 0
         ? { requested, effective: faults.effective }
         : faultsOf(cluster, { at: startedAt, faults: [] }, readEvents(cluster.paths)),
-    warnings: [
-      ...warnings,
-      ...untestedFaultWarnings({ requested, effective: faults.effective }),
-      ...(outageMs > Math.max(timeMs / 2, outageMsMin) ? [outage] : []),
-    ],
+    warnings: [...warnings, ...(outageMs > Math.max(timeMs / 2, outageMsMin) ? [outage] : [])],
     recovery: { convergedMs, longestOutageMs: outageMs },
   };
 }
@@ -211,20 +198,30 @@ function runOnStore(
     const isBank = workload.model === 'bank';
     if (first !== undefined && isBank) await workload.readAll(first, 0);
     const from = recorder.now();
-    const { faults } = await whileNodesRun(cluster, signal, (any) =>
+    const { faults, steps, timeMs } = await whileNodesRun(cluster, signal, (any) =>
       runLoad({ system, workload, clients, plan, signal: any }),
     );
-    const period = { from, until: Math.min(recorder.now(), from + 1000 * plan.timeMs) };
+    const period = { from, until: Math.min(recorder.now(), from + 1000 * Math.round(timeMs)) };
     progress.begin('waiting until all replicas are equal');
     const settled = await settle(cluster, system.db, startedAt, plan.settleMs);
-    if (first !== undefined) await workload.finish?.(first);
+    // Without a final read, the last fault could lose any write unnoticed.
+    const readAll = async () => {
+      if (first !== undefined) await workload.readAll(first, steps);
+      return recorder.operations.at(-1)?.outcome === 'ok' || null;
+    };
+    const timeoutMs = signal.aborted || settled?.verdict === 'unsettled' ? 0 : plan.settleMs;
+    const hasRead = await waitUntil({ ask: readAll, everyMs: pollMs, timeoutMs });
     const last = recorder.operations.at(-1);
     // The incarnation tells the checker that dsys has made this final read.
     if (last !== undefined && isBank) Object.assign(last, { isFinal: true, incarnation: 1 });
     const warnings = [...(system.warnings?.() ?? []), ...downWarnings(cluster)];
     if (settled === null) warnings.push('the replicas were not compared: that needs the role root');
     const convergedMs = settled?.verdict === 'equal' ? settled.afterMs : null;
-    const doubt = doubtIfIdle(recorder.operations) ?? settled?.silence ?? null;
+    const doubt =
+      doubtIfIdle(recorder.operations) ??
+      settled?.silence ??
+      describeEndedNode(cluster) ??
+      (hasRead ? null : 'the final read failed, so a lost write would not have been noticed');
     return { faults, period, convergedMs, settled, doubt, warnings };
   });
 }
@@ -320,6 +317,12 @@ function doubtIfIdle(operations: readonly Recorded[]): string | null {
   if (done.length === 0) return 'no operation succeeded, so there is nothing to check';
   const hasWritten = done.some(({ f }) => f !== 'read');
   return hasWritten ? null : 'no write succeeded, so there is nothing to check';
+}
+
+/** A node that has ended by itself may be hiding a state that differs from the others. */
+function describeEndedNode(cluster: Cluster): string | null {
+  const [{ name = '', crash = null } = {}] = crashedNodes(cluster);
+  return crash && `${name} crashed, so its data was not compared: ${describeCrash(crash)}`;
 }
 
 /** Warns about nodes that are down at the end. The workload restarts only those that it stopped itself. */

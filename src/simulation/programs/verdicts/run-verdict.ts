@@ -132,7 +132,7 @@ function requestedFaults(
   { verdict }: Conclusion,
 ): readonly FaultName[] {
   if (requests !== null) return [];
-  // Do not warn that no fault has taken effect if the run was not meant to have any, or has failed without.
+  // Do not report that no fault has taken effect if the run was not meant to have any, or has failed without.
   if (plan.seed === baselineSeed || (verdict === 'invalid' && plan.faults.length === 0)) return [];
   const possible = Object.values(points).flatMap(({ kinds }) => kinds);
   if (hasChosenFaults || possible.length === 0) return faults;

@@ -55,8 +55,8 @@ export class Totals {
 }
 
 /** Throws if a search without a failure has proved nothing. */
-export function expectProof(found: Finding): void {
-  expectEvidence(found);
+export function expectProof(found: Finding, settings: Settings): void {
+  expectEvidence(found, settings);
   if (found.seeds > 1) expectSituations(found);
 }
 
@@ -92,7 +92,10 @@ export function formatPass(
   ];
 }
 
-function expectEvidence({ evidence, seeds, baseline }: Finding): void {
+function expectEvidence(
+  { evidence, seeds, baseline }: Finding,
+  { hasChosenFaults }: Settings,
+): void {
   const unknown = (message: string, hint: string): DsysError =>
     new DsysError({
       code: 'not-as-expected',
@@ -107,13 +110,17 @@ function expectEvidence({ evidence, seeds, baseline }: Finding): void {
       'nothing was tested: the code used no cluster, connection or file, and no timer fired',
       'await the work in the function that you pass to simulate',
     );
-  const requested = evidence.faults?.requested.join(', ');
-  if (missedAllFaults(evidence.faults))
+  const { requested = [], effective = {} } = evidence.faults ?? {};
+  const missed = requested.filter((kind) => !(kind in effective));
+  const isNone = missedAllFaults(evidence.faults);
+  // Without the option `faults`, the coverage says what was tried. A single seed only repeats one run.
+  if (isNone || (missed.length > 0 && hasChosenFaults && seeds > 1))
     throw unknown(
-      `none of the requested faults took effect in a run with a verdict (${requested})`,
+      `${isNone ? 'none of the requested faults took' : 'some of the requested faults never took'} ` +
+        `effect in a run with a verdict (${missed.join(', ')})`,
       'crash and power-cut hit only programs, not the test; most others need calls to the cluster, ' +
         'connections between programs, or files, before heal() and outside withoutFaults(); ' +
-        'to test without faults, pass faults: []',
+        (isNone ? 'to test without faults, pass faults: []' : 'run more seeds, or leave them out'),
     );
 }
 

@@ -28,16 +28,13 @@ import {
   endpointOf,
   serversOf,
 } from '../../../harness/servers/endpoints.ts';
-import type { Detail } from '../../../verification/checkers/evidence.ts';
-import { resultJson, resultLines } from '../../../verification/checkers/report.ts';
-import type { HistoryResult } from '../../../verification/checkers/result.ts';
-import { wrapResult } from '../../terminal/columns.ts';
+import { resultJson } from '../../../verification/checkers/report.ts';
 import { crashLines } from '../../terminal/status-view.ts';
-import { plain, verdictText } from '../../terminal/text.ts';
+import { plain } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
 import { type CommandResult, verdictCodes } from '../output.ts';
 import { writePage } from '../viewer.ts';
-import { checkRun, workloadLines } from './workload.ts';
+import { checkRun, verdictLines, workloadLines } from './workload.ts';
 
 export async function presentReady(cluster: Cluster, elapsedMs: number): Promise<CommandResult> {
   const { name } = cluster.paths;
@@ -141,19 +138,4 @@ export async function presentVerdict(
     names: [verdict],
     exitCode: verdictCodes[verdict],
   };
-}
-
-function verdictLines(
-  checked: HistoryResult,
-  { run }: WorkloadResult,
-  detail: Detail,
-): readonly string[] {
-  return [
-    `${verdictText(checked.verdict)}  run ${run.name}`,
-    ...resultLines(checked, detail).map(wrapResult),
-    formatAdvice(advice`  see it  ${dsys`ui ${run.name} --open`}`),
-    ...(checked.verdict !== 'valid'
-      ? [formatAdvice(advice`  why     ${dsys`explain ${run.name}`}`)]
-      : []),
-  ];
 }

@@ -1,9 +1,10 @@
 // What `dsys workload` and `dsys run --workload` have in common: their flags, and part of their output.
 
 import { freshSeed } from '../../../cluster/faults/target.ts';
-import { usageError } from '../../../foundation/errors.ts';
+import { advice, dsys, usageError } from '../../../foundation/errors.ts';
 import { containingCharsMax } from '../../../foundation/faults/fault.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
+import { formatAdvice } from '../../../foundation/invocation.ts';
 import { count } from '../../../foundation/phrases.ts';
 import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
 import { terminalWidth } from '../../../foundation/wrapping.ts';
@@ -14,11 +15,17 @@ import { saveLastVerdict } from '../../../harness/runs/stored/runs.ts';
 import { withWitnessTimes } from '../../../harness/runs/stored/witness-times.ts';
 import type { NamedPlan, WorkloadResult } from '../../../harness/runs/workloads/workload.ts';
 import { checkText } from '../../../verification/checkers/check.ts';
-import { countsText } from '../../../verification/checkers/evidence.ts';
+import { countsText, type Detail } from '../../../verification/checkers/evidence.ts';
+import { resultLines } from '../../../verification/checkers/report.ts';
 import { type HistoryResult, withFindings } from '../../../verification/checkers/result.ts';
-import { parseFaultKinds, randomFaultKinds } from '../../../verification/faults/random-faults.ts';
+import {
+  isLinkKind,
+  parseFaultKinds,
+  randomFaultKinds,
+} from '../../../verification/faults/random-faults.ts';
 import { settleMsDefault, workloadNames } from '../../../verification/workloads/workloads.ts';
-import { oneLine } from '../../terminal/text.ts';
+import { wrapResult } from '../../terminal/columns.ts';
+import { oneLine, verdictText } from '../../terminal/text.ts';
 import { Flags } from '../command.ts';
 import { numberFlag, timeFlag } from '../flags.ts';
 import { checkLimits } from './checking.ts';
@@ -103,8 +110,8 @@ export function planOf(workload: string, flags: WorkloadFlags): NamedPlan {
 }
 
 /**
- * Adapts a plan to the nodes. On a user's servers, every node gets a client, and `all` means the faults that
- * are possible there.
+ * Adapts a plan to the nodes. `all` means the faults that are possible there, and on a user's servers, every
+ * node gets a client.
  */
 export async function fitted(
   plan: NamedPlan,
@@ -112,14 +119,13 @@ export async function fitted(
   flags: WorkloadFlags,
 ): Promise<NamedPlan> {
   const targets = await resolveFaultTargets(flags.target, cluster);
-  if (cluster.servers === undefined) return { ...plan, targets };
+  const { nodes, servers } = cluster;
   const { possibleFaults } = await import('../../../harness/runs/workloads/workload.ts');
-  return {
-    ...plan,
-    targets,
-    clients: flags.clients ?? Math.max(plan.clients, cluster.nodes.length),
-    faults: flags.faults === 'all' ? possibleFaults('servers') : plan.faults,
-  };
+  const all = servers === undefined ? plan.faults : possibleFaults('servers');
+  const possible = all.filter((kind) => nodes.length > 1 || !isLinkKind(kind));
+  const faults = flags.faults === 'all' ? possible : plan.faults;
+  const clients = flags.clients ?? Math.max(plan.clients, servers ? nodes.length : 0);
+  return { ...plan, targets, faults, clients };
 }
 
 export function workloadLines(plan: NamedPlan, result: WorkloadResult): string[] {
@@ -158,4 +164,19 @@ export function checkRun(history: FoundHistory): HistoryResult {
   const checked = withFindings(withWitnessTimes(found, text), history);
   if (directory !== null) saveLastVerdict(directory, checked.verdict);
   return checked;
+}
+
+export function verdictLines(
+  checked: HistoryResult,
+  { run }: WorkloadResult,
+  detail: Detail,
+): readonly string[] {
+  return [
+    `${verdictText(checked.verdict)}  run ${run.name}`,
+    ...resultLines(checked, detail).map(wrapResult),
+    formatAdvice(advice`  see it  ${dsys`ui ${run.name} --open`}`),
+    ...(checked.verdict !== 'valid'
+      ? [formatAdvice(advice`  why     ${dsys`explain ${run.name}`}`)]
+      : []),
+  ];
 }

@@ -11,7 +11,7 @@ import {
   type TestSearchResult,
 } from '../../../harness/maelstrom/simulated/search.ts';
 import type { WantedTest } from '../../../harness/maelstrom/simulated/time-scales.ts';
-import { type TestPlan, testResult } from '../../../harness/maelstrom/test-run.ts';
+import { type TestPlan, testableFaults, testResult } from '../../../harness/maelstrom/test-run.ts';
 import { historyOf } from '../../../harness/runs/stored/history-file.ts';
 import type { Run } from '../../../harness/runs/stored/runs.ts';
 import {
@@ -21,7 +21,11 @@ import {
 } from '../../../simulation/search/replay-file.ts';
 import { baselineSeed } from '../../../simulation/search/target.ts';
 import type { FailureReport } from '../../../verification/artifacts/artifacts.ts';
-import { type Detail, evidenceLines } from '../../../verification/checkers/evidence.ts';
+import {
+  type Detail,
+  describeUntestedFaults,
+  evidenceLines,
+} from '../../../verification/checkers/evidence.ts';
 import { wrapResult } from '../../terminal/columns.ts';
 import { RunProgress } from '../../terminal/phases.ts';
 import { verdictText } from '../../terminal/text.ts';
@@ -38,28 +42,55 @@ export async function presentSearch(
   flags: PageFlags,
   output: ReportingOutput,
 ): Promise<CommandResult> {
-  const seeds = seedsFrom(wanted.test.seed, total);
   const phases = await output.phases();
-  const progress = new RunProgress(total, { phases, note: (line) => output.note(line) });
   const { found, run } = await interruptible(async (signal) => {
-    const found = await searchTestRuns(wanted, seeds, signal, {
-      onSeed({ verdict }) {
-        if (verdict === 'invalid') phases.begin('a run failed; looking for a simpler one');
-        else progress.advance(null);
-      },
-      onSlowRun(seed, messages) {
-        const run =
-          seed === baselineSeed && !seeds.includes(seed)
-            ? 'the baseline without faults'
-            : `seed ${seed}`;
-        progress.remark(`${run} is still running, with ${messages} messages so far`);
-      },
-    });
+    const search = (size: number): Promise<TestSearchResult> => {
+      const seeds = seedsFrom(wanted.test.seed, size);
+      const progress = new RunProgress(size, { phases, note: (line) => output.note(line) });
+      return searchTestRuns(wanted, seeds, signal, {
+        onSeed({ verdict }) {
+          if (verdict === 'invalid') phases.begin('a run failed; looking for a simpler one');
+          else progress.advance(null);
+        },
+        onSlowRun(seed, messages) {
+          const run =
+            seed === baselineSeed && !seeds.includes(seed)
+              ? 'the baseline without faults'
+              : `seed ${seed}`;
+          progress.remark(`${run} is still running, with ${messages} messages so far`);
+        },
+      }).finally(() => progress.end());
+    };
+    const found = await searchUntilTested(search, total);
     return { found, ...(await recordPlan(found.plan, signal, null)) };
-  }).finally(() => progress.end());
+  });
   if (found.run.verdict !== 'valid')
     await output.keep((title) => reportOfFinding(title, found, run));
   return withPage(presentFinding(wanted.test, found, run), () => eventsOf(run), flags, output);
+}
+
+/** A search with fewer seeds than this can miss a kind of fault by chance. */
+const seedsEnough = 100;
+
+/**
+ * Each seed has only some of the faults. So a search without a failure is repeated with twice the seeds until
+ * each kind has taken effect in a valid run, and has no verdict if that does not happen.
+ */
+async function searchUntilTested(
+  search: (seeds: number) => Promise<TestSearchResult>,
+  seeds: number,
+): Promise<TestSearchResult> {
+  const found = await search(seeds);
+  const { verdict, checkedRun } = found.run;
+  const { faults } = found.evidence;
+  const remedy = 'use more --seeds, or leave them out of --faults';
+  const why = describeUntestedFaults(faults && testableFaults(faults, checkedRun), remedy);
+  if (verdict !== 'valid' || why === null) return found;
+  if (seeds > 1 && seeds < seedsEnough) return searchUntilTested(search, 2 * seeds);
+  const unknown = { verdict: 'unknown', why } as const;
+  const checked = { ...checkedRun.checked, ...unknown };
+  const run = { ...found.run, ...unknown, story: [], checkedRun: { ...checkedRun, checked } };
+  return { ...found, run };
 }
 
 function reportOfFinding(title: string, found: TestSearchResult, run: Run): FailureReport {
@@ -80,9 +111,9 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
     testResult(checkedRun, run),
     undefined,
   );
-  // Take warnings about the program's output, such as a state that is not JSON, from this one run. They are
+  // Take warnings about the program's output, such as an extra field, from this one run. They are
   // the same for most seeds.
-  const warnings = [...found.evidence.warnings, ...(found.run.checkedRun.findings.warnings ?? [])];
+  const warnings = checkedRun.findings.warnings ?? [];
   const evidence = { ...found.evidence, run: run.name, warnings };
   const failures =
     verdict === 'invalid'

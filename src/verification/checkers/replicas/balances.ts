@@ -4,7 +4,7 @@
 import { count } from '../../../foundation/phrases.ts';
 import type { Operation } from '../history/history.ts';
 import { isMap } from '../history/json.ts';
-import type { Anomaly } from '../result.ts';
+import type { Anomaly, CheckerResult } from '../result.ts';
 import { findUnexplainedGroup } from './transfer-search.ts';
 
 /**
@@ -83,19 +83,27 @@ export function findWrongBalances(
   });
 }
 
-/** Returns a warning if `findWrongBalances` cannot notice the loss of some acknowledged transfers. */
-export function warnOfUncertainTransfers(operations: readonly Operation[]): readonly string[] {
+/**
+ * Says what `findWrongBalances` cannot notice. A transfer with an uncertain effect is only a warning: the
+ * total is still checked exactly, and so is every transfer that the uncertain ones cannot imitate.
+ */
+export function describeUncertainTransfers(
+  operations: readonly Operation[],
+): Pick<CheckerResult, 'why' | 'warnings'> {
   const { accounts, open } = bankAfter(operations);
   if (accounts.size === 0)
-    return [
-      'no read precedes the transfers, so the loss of a transfer would not have been noticed',
-    ];
-  const total = open.filter(({ operation }) => operation.outcome === 'ok').length;
-  if (total === 0) return [];
-  return [
-    `${count(total, 'transfer')} came from an account that may have had too little money; ` +
-      'the loss of such a transfer would not have been noticed',
+    return { why: 'no read precedes the transfers, so a lost one would not have been noticed' };
+  const unknown = open.filter(({ operation }) => operation.outcome === 'unknown').length;
+  const unfunded = open.length - unknown;
+  const warnings = [
+    unknown > 0 &&
+      `${count(unknown, 'transfer')} with an unknown outcome can hide a lost or repeated one of the ` +
+        'same effect; the workload set does not have this limit',
+    unfunded > 0 &&
+      `${count(unfunded, 'transfer')} came from an account that may have had too little money; ` +
+        'the loss of such a transfer would not have been noticed',
   ];
+  return { warnings: warnings.filter((each) => each !== false) };
 }
 
 function balanceIn({ output }: Operation, account: string): number {

@@ -4,12 +4,11 @@
 //
 // The workload repeats these reads until this check passes or the settle time is over.
 
-import { count } from '../../../foundation/phrases.ts';
 import type { Operation } from '../history/history.ts';
 import { canonical, isList, isMap, type Json, show } from '../history/json.ts';
 import type { Anomaly } from '../result.ts';
 import { checkSum } from '../workload-checks.ts';
-import { findWrongBalances, warnOfUncertainTransfers } from './balances.ts';
+import { findWrongBalances } from './balances.ts';
 
 type FindLosses = (
   reads: readonly Operation[],
@@ -45,23 +44,6 @@ export function checkFinalReads(
   return losses.length > 0
     ? losses
     : findDivergence(reads, lossFinders[model] === findLostElements);
-}
-
-/** A sum does not show which writes it includes, so one with an unknown outcome can pass for another. */
-export function warnOfHiddenLosses(
-  model: string,
-  operations: readonly Operation[],
-): readonly string[] {
-  const finder = lossFinders[model];
-  if (finder !== findWrongSums && finder !== findWrongBalances) return [];
-  const unknown = operations.filter(({ f, outcome }) => f !== 'read' && outcome === 'unknown');
-  const hidden =
-    `${count(unknown.length, 'write')} with an unknown outcome can hide a lost or repeated one in a sum; ` +
-    'the workload set does not have this limit';
-  return [
-    ...(unknown.length > 0 ? [hidden] : []),
-    ...(finder === findWrongBalances ? warnOfUncertainTransfers(operations) : []),
-  ];
 }
 
 function findWrongSums(reads: readonly Operation[], operations: readonly Operation[]) {

@@ -6,8 +6,8 @@
 import { firstWhere } from '../../../core/model/binary-search.ts';
 import { shortened } from '../../../foundation/phrases.ts';
 import type { Operation } from '../history/history.ts';
-import { canonical, type Json, show } from '../history/json.ts';
-import type { Budget, CheckerResult } from '../result.ts';
+import { canonical, isList, type Json, show } from '../history/json.ts';
+import { type Budget, type CheckerResult, withDoubt } from '../result.ts';
 import { isolationNamed } from '../transactions/anomalies.ts';
 import { checkTransactions } from '../transactions/isolation.ts';
 import {
@@ -30,7 +30,7 @@ export interface CheckedKey {
 
 /**
  * The most edges for real-time order in the dependency graph, which needs one for each pair of operations
- * that directly follow each other. If a history needs more, real-time order is not checked.
+ * that directly follow each other. If a history needs more, it cannot be valid.
  */
 const realtimeEdgesMax = 2_000_000;
 
@@ -55,12 +55,12 @@ export function checkAtomicity(keys: readonly CheckedKey[], budget: Budget): Che
   if (isolation === null) throw new RangeError('the isolation level does not exist');
   const options = { word: 'w', allowUnwritten: true, allowIndependent: true } as const;
   const result = checkTransactions({ ...options, operations, isolation, budget });
-  const warnings = [
-    ambiguous > 0 &&
-      `${ambiguous} reads match more than one write; they were checked for their own key only`,
-    !isTimed && 'too many operations ran at once to check the real-time order across keys',
-  ];
-  return { ...result, warnings: warnings.filter((each) => each !== false) };
+  const hasMatch = [...steps.values()].flat().some((step) => isList(step) && step[0] === 'r');
+  const unmatched = `${ambiguous} reads match more than one write; they were checked for their own key only`;
+  const doubt = isTimed
+    ? ambiguous > 0 && !hasMatch && `all ${unmatched}, so write values that differ`
+    : 'too many operations ran at once to check the real-time order across keys; run fewer at once';
+  return { ...withDoubt(result, doubt), warnings: ambiguous > 0 && hasMatch ? [unmatched] : [] };
 }
 
 /** Adds the reads and writes of one key to their operations. Returns how many reads are ambiguous. */

@@ -19,6 +19,7 @@ import {
   type CheckerResult,
   resultOf,
   unknownResult,
+  withDoubt,
   within,
 } from '../result.ts';
 import {
@@ -46,8 +47,14 @@ interface StoreOptions {
   readonly conventions: Conventions;
   /** True if keys may have had values before the history, and other clients may have written. */
   readonly allowUnwritten: boolean;
+  /** True if the user has said that other clients write. Otherwise a node may have invented their values. */
+  readonly hasOtherWriters: boolean;
   readonly budget: Budget;
 }
+
+const twoCauses =
+  'either a node invented the value, or a client was not recorded; if there is such a client, allow ' +
+  'unwritten values (--allow-unwritten, allowUnwritten)';
 
 export function checkStore(operations: readonly Operation[], options: StoreOptions): CheckerResult {
   const about = { model: 'register', operations: operations.length };
@@ -71,14 +78,20 @@ export function checkStore(operations: readonly Operation[], options: StoreOptio
   const across =
     checked.length === 0 ? resultOf(about, []) : checkAtomicity(checked, options.budget);
   const verdict = across.verdict === 'invalid' ? across : (undecided ?? across);
-  const warnings = [...warningsOf(assumed), ...(across.warnings ?? [])];
+  const { inherited, later } = describeUnwritten(assumed);
+  const { hasOtherWriters } = options;
+  const warnings = [
+    later && hasOtherWriters && `${later}; assumed to come from a client that was not recorded`,
+    inherited && `${inherited}; assumed to be older than the recording`,
+    ...(across.warnings ?? []),
+  ].filter((each) => each !== false);
   const unchecked = uncheckedReads(assumed);
   const result = { ...verdict, ...about, warnings, unchecked };
   const isBlind =
     assumed.some(({ writes }) => writes.length > 0) && !hasCheckedRead(assumed, unchecked);
   if (result.verdict === 'valid' && isBlind)
     return unknownResult(result, 'all reads returned values that no recorded operation wrote');
-  return result;
+  return withDoubt(result, later && !hasOtherWriters && `${later}; ${twoCauses}`);
 }
 
 /** Later reads of a key in a transaction must return what it has last read or written there. */
@@ -137,7 +150,7 @@ function checkKey(
 
 function checkAccesses(
   operations: readonly Access[],
-  { conventions, budget }: Omit<StoreOptions, 'allowUnwritten'>,
+  { conventions, budget }: Pick<StoreOptions, 'conventions' | 'budget'>,
 ): CheckerResult {
   const check = (kind: ObjectKind, limit: Budget): CheckerResult =>
     checkLinearizability({
@@ -215,26 +228,24 @@ interface KeyAssumptions extends Assumptions {
 const examplesMax = 3;
 const unwrittenRead = 'reads of values that no recorded operation wrote';
 
-function warningsOf(keys: readonly KeyAssumptions[]): readonly string[] {
+/** Names the unexplained values with which keys began, and those that appeared later. */
+function describeUnwritten(
+  keys: readonly KeyAssumptions[],
+): Record<'inherited' | 'later', string | false> {
   const inherited = keys.flatMap((each) => each.inherited ?? []);
   const later = keys.flatMap((key) => [
     ...key.unwritten.filter((each) => each !== key.inherited),
     ...key.weakReads.slice(0, 1).map((access) => ({ value: access.output, access })),
   ]);
-  const warning = (values: typeof later, assumption: string): readonly string[] => {
+  const describe = (values: typeof later): string | false => {
     const examples = values
       .slice(0, examplesMax)
       .map(({ value, access }) => `${show(value)} in key ${show(access.key)}`);
     const more =
       values.length > examples.length ? ` and ${values.length - examples.length} more` : '';
-    return values.length === 0
-      ? []
-      : [`no recorded operation wrote ${examples.join(', ')}${more}; ${assumption}`];
+    return values.length > 0 && `no recorded operation wrote ${examples.join(', ')}${more}`;
   };
-  return [
-    ...warning(later, 'either a client was not recorded, or a node invented the value'),
-    ...warning(inherited, 'assumed to be older than the recording'),
-  ];
+  return { inherited: describe(inherited), later: describe(later) };
 }
 
 function hasCheckedRead(

@@ -10,6 +10,7 @@ import {
   resultOf,
   unknownResult,
   validResult,
+  withDoubt,
 } from '../result.ts';
 import {
   type Analysis,
@@ -79,10 +80,12 @@ export function checkTransactions(options: TransactionOptions): CheckerResult {
     );
   if (analysis.graph.dataEdgeCount === 0 && !options.allowIndependent)
     return unknownResult(about, 'no transaction depends on another, so there is nothing to check');
-  return { ...validResult(about), warnings: readsNothing(transactions) ? [noValueRead] : [] };
+  const isBlind = !options.allowIndependent && readsNothing(transactions);
+  return withDoubt(validResult(about), isBlind && noValueRead);
 }
 
-const noValueRead = 'no read returned a value, so a store that forgets all writes would pass too';
+const noValueRead =
+  'no read returned a value, so a store that forgets all writes would pass too; read keys after writing them';
 
 function readsNothing(transactions: readonly Transaction[]): boolean {
   return transactions.every(({ steps }) =>

@@ -87,7 +87,7 @@ test.each([
     2,
     /UNKNOWN no other node became the leader/,
   ],
-  ['none', `${failover} --duration 100ms`, 2, /UNKNOWN none of the requested faults took effect/],
+  ['none', `${failover} --duration 100ms`, 2, /UNKNOWN these faults never took effect/],
 ])('the flaw %s with %s is not valid', async (flaw, flags, exitCode, verdict) => {
   const { code, stdout } = await run(`${flags} --ready /`, flaw);
   expect(stdout).toMatch(verdict);

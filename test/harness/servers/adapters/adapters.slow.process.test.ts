@@ -91,7 +91,10 @@ describe('dsys run --workload', () => {
     const { code, result } = await verdictOf(
       '--nodes 1 --workload set --faults slow --duration 3s',
     );
-    expect([code, result.why]).toEqual([2, 'none of the requested faults took effect']);
+    expect([code, result.why]).toEqual([
+      2,
+      expect.stringMatching(/^these faults never took effect/),
+    ]);
   });
 
   test('is valid with one node, which is what the broken adapters below start from', async () => {

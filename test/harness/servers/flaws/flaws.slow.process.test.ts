@@ -78,11 +78,10 @@ test('a run that is too short for its last fault still finds the flaw', async ()
   expect(result.verdict, result.why).toBe('invalid');
 });
 
-test('a fault that hits nothing is named as not tested', async () => {
+test('a fault that hits nothing leaves no verdict', async () => {
   const { result } = await run('--workload set --set nodes=1 --faults pause,slow --duration 4s');
-  expect(result.evidence.warnings).toContain(
-    'these faults never took effect, so they were not tested: slow',
-  );
+  expect(result.verdict).toBe('unknown');
+  expect(result.why).toContain('these faults never took effect, so they were not tested: slow');
 });
 
 test('an adapter that swallows errors is named, and not the server', async () => {

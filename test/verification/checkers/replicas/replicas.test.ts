@@ -175,11 +175,11 @@ describe('a bank', () => {
     });
   });
 
-  test('has a warning instead of a guess if no read precedes its transfers', () => {
+  test('has no verdict if no read precedes its transfers', () => {
     const late = { ...read('a', having(95)), return: 2 };
     expect(check([late, { ...transfer(5), call: 1 }, final('a', having(95))])).toMatchObject({
-      verdict: 'valid',
-      evidence: { warnings: [expect.stringContaining('no read precedes')] },
+      verdict: 'unknown',
+      why: expect.stringContaining('no read precedes'),
     });
   });
 
@@ -187,16 +187,28 @@ describe('a bank', () => {
     const warningsAfter = (outcome: Outcome) =>
       check([read('a', having(100)), transfer(5), transfer(5, outcome), final('a', having(95))])
         .evidence.warnings;
-    expect(warningsAfter('unknown')).toEqual([expect.stringMatching(/^1 write .* can hide/)]);
+    expect(warningsAfter('unknown')).toEqual([expect.stringMatching(/^1 transfer .* can hide/)]);
     expect(warningsAfter('fail')).toEqual([]);
   });
 });
 
-test('a counter has a warning if unknown additions can hide a loss', () => {
-  const warningsAfter = (outcome: Outcome) =>
-    check([add(1), add(1, outcome), { f: 'read', output: 1 }]).evidence.warnings;
-  expect(warningsAfter('unknown')).toEqual([expect.stringMatching(/^1 write .* can hide/)]);
-  expect(warningsAfter('fail')).toEqual([]);
+describe.each(['counter', 'converging-counter'])('a %s', (model) => {
+  const resultOf = (outcome: Outcome, output: number) =>
+    check([add(1), add(1, outcome), { f: 'read', output, isFinal: true }], { model });
+
+  test('has no verdict if an unknown addition can stand in for a lost one', () => {
+    const why = expect.stringMatching(/^1 addition .* can hide a lost one: .* returned 1 of 2/);
+    expect(resultOf('unknown', 1)).toMatchObject({ verdict: 'unknown', why });
+  });
+
+  test('is valid if its last read includes every addition that may have taken effect', () => {
+    expect(resultOf('unknown', 2).verdict).toBe('valid');
+    expect(resultOf('fail', 1).verdict).toBe('valid');
+  });
+
+  test('is invalid if no unknown addition explains the loss', () => {
+    expect(resultOf('unknown', 0).verdict).toBe('invalid');
+  });
 });
 
 test('a list must have every acknowledged append in the end, although serializable reads may be stale', () => {
