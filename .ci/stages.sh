@@ -40,6 +40,7 @@ exports      nightly  files of psql, sqlite3, etcdctl, Consul and LibreOffice
 archive      nightly  the archive for classrooms, without npm and network
 recipes      nightly  every recipe, with all anomalies and controls
 load         nightly  failover, recovery, resizing and restarts under load
+known-bugs   nightly  the suggested workload finds each --bug in 5 of 5 runs
 lasting-faults nightly every verb during every lasting fault, on 3 and 5 nodes
 STAGES
 }
@@ -48,7 +49,7 @@ STAGES
 start_stage() {
   stage=$1 work=$2 root=$PWD
   # Node.js reads these certificates at every start, and only npm needs them.
-  [[ ! $stage =~ ^(page|more-.*|postgres|live|corpus|launcher|.*mutants|seeds|recipe|torture|lasting-faults)$ ]] ||
+  [[ ! $stage =~ ^(page|more-.*|postgres|live|corpus|launcher|.*mutants|seeds|recipe|torture|known-bugs|lasting-faults)$ ]] ||
     unset NODE_EXTRA_CA_CERTS
   "stage_${stage//-/_}"
 }
@@ -278,6 +279,10 @@ stage_torture() {
   bench correctness/command-sequences --rounds 3 --jobs 3 --seed "$seed"
   bench correctness/lasting-faults --jobs 2 \
     --only isolate/leader/3,disk-stalled/leader/3,clients-refuse/leader/3,slow/all/3
+}
+
+stage_known_bugs() {
+  bench correctness/known-bugs --rounds 5
 }
 
 stage_lasting_faults() {

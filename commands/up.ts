@@ -99,7 +99,7 @@ export default class Up extends DsysCommand<typeof Up> {
     'dry-run': Flags.boolean({ description: 'show what would be done without doing it' }),
     seed: Flags.string({ description: 'seed for the randomness of the nodes' }),
     bug: Flags.string({
-      description: 'start nodes with a deliberate bug, to be found by a workload and dsys check',
+      description: 'start nodes with a deliberate bug, to be found by a workload',
       helpValue: 'NAME',
     }),
   };
@@ -328,6 +328,5 @@ function bugLines(name: string | null): string[] {
   return [
     wrapWords(`  BUG       ${bug.story}`, { width: 80, indent: ' '.repeat(12) }),
     formatAdvice(advice`  find it   ${dsys`workload ${bug.workload.split(' ')}`}`),
-    formatAdvice(advice`            ${dsys`check`}`),
   ];
 }

@@ -120,7 +120,7 @@ it('counts bundled packages and the mutants for --bug as inputs', async () => {
   await build('bugs.json');
   expect(readFileSync(path('dist/parts/packages.json'), 'utf8')).toContain('node_modules/yaml/');
   expect(existsSync(path('dist/bugs.json'))).toBe(true);
-  appendFileSync(path('test/mutants/bugs/double-vote.json'), '\n');
+  appendFileSync(path('test/mutants/bugs/read-without-confirmation.json'), '\n');
   await build();
   expect(existsSync(path('dist/bugs.json'))).toBe(false);
 });

@@ -158,7 +158,7 @@ function whyFree({ pre, term, candidate, votedFor }: Verdict): string {
   if (pre) return 'had no working leader';
   if (votedFor === null || votedFor === candidate)
     return `had voted for nobody else in term ${term}`;
-  // Only with `dsys up --bug double-vote`.
+  // Only a node with a bug does this.
   return `ignored its earlier vote for ${votedFor}, which breaks the rules`;
 }
 
