@@ -1,7 +1,8 @@
 // Which requests of a path race as neighbors. The corpus has the bugs that such races find.
 
-import { expect, it } from 'vitest';
-import { check, logEvent, post, type Route, takeCopy } from './library.ts';
+import { describe, expect, it } from 'vitest';
+import { withSchema } from '../postgres/simulated.ts';
+import { check, logEvent, post, type Route, schema, takeCopy } from './library.ts';
 
 const racesOnly = { faults: [] };
 
@@ -64,4 +65,52 @@ it('races each request with its nearest neighbor, and names the pairs beyond the
     pairs.map((pair) => pair.replaceAll(/POST \/| \+ |:.*/g, ''));
   expect(letters(raced)).toEqual(['ab', 'bc', 'cd', 'de', 'ce', 'bd']);
   expect(letters(named)).toEqual(['ac', 'ad', 'ae', 'be']);
+});
+
+describe('a race of neighbors', () => {
+  const lend: Route = ({ sql }) => sql('UPDATE books SET copies = copies - 1, views = views + 1');
+  /** It stores two values that belong together, but reads them one after the other. */
+  const reportFrom =
+    (table: string): Route =>
+    async ({ sql }) => {
+      const { copies } = await sql(`SELECT sum(copies) AS copies FROM ${table}`);
+      const { views } = await sql(`SELECT sum(views) AS views FROM ${table}`);
+      return logEvent(sql, `${copies} copies, ${views} views`);
+    };
+  const listIds = async (routes: Record<string, Route>, options = {}) =>
+    (await check(routes, { ...racesOnly, ...options }, inTurn(Object.keys(routes)))).ids;
+  const torn = ['POST /lend + POST /report: race: events.kind'];
+
+  it('comes between two reads', async () => {
+    expect(await listIds({ lend, report: reportFrom('books') })).toEqual(torn);
+  });
+
+  it('is tried if one reads through a view', async () => {
+    const options = withSchema(`${schema} CREATE VIEW stock AS TABLE books`);
+    expect(await listIds({ lend, report: reportFrom('stock') }, options)).toEqual(torn);
+  });
+
+  it('is tried if the second needs a request in between', async () => {
+    const ids = await listIds({
+      report: reportFrom('books'),
+      join: ({ sql }) => sql('INSERT INTO loans DEFAULT VALUES'),
+      lend: async (context) => ((await context.sql('TABLE loans')) ? lend(context) : 403),
+    });
+    expect(ids).toEqual(torn);
+  });
+
+  it('does not count as an order in which one of its successes is refused', async () => {
+    const ids = await listIds({
+      pay: async ({ sql }) =>
+        (await sql('UPDATE books SET views = 1 WHERE views = 0 AND id = 1 RETURNING id'))
+          ? 200
+          : 409,
+      async cancel({ sql }) {
+        const { views } = await sql('SELECT views FROM books WHERE id = 1');
+        const isFirst = await sql('UPDATE books SET views = 2 WHERE views < 2 RETURNING id');
+        if (isFirst && views === 1) await logEvent(sql, 'refund');
+      },
+    });
+    expect(ids).toEqual(['POST /cancel + POST /pay: race: events']);
+  });
 });
