@@ -75,7 +75,7 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
       env: { FIXED, WRONG_NAME: 'none', HEARTBEAT: '1' },
       flags: ['--timeout', '20s'],
     });
-    expect.soft(doubts).toContain('POST /lost: empty-job');
+    expect(doubts).toContain('POST /lost: empty-job');
     expect(notCompared).toContainEqual(expect.objectContaining({ name: 'LPOP' }));
   });
 
@@ -90,7 +90,9 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
   it('passes after the fixes', async () => {
     const stack = { services: { payments, worker }, env: { FIXED } };
     const result = await searchDepot(posts('early', 'event', 'pay', 'notify'), stack);
-    expect(result).toMatchObject({ verdict: 'valid', requests: Array(4).fill({ skipped: null }) });
+    expect(result.verdict).toBe('valid');
+    // The races of neighbors follow.
+    expect(result.requests.slice(0, 4)).toMatchObject(Array(4).fill({ skipped: null }));
   });
 
   it('injects faults into a poll that looks the same when it finds work', async () => {

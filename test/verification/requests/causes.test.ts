@@ -109,6 +109,15 @@ describe('an id', () => {
     expect(accepts(id, crash('api: out of memory'))).toBe(false);
   });
 
+  it('does not name the races of a request that is not tested properly', () => {
+    const ids = idsOf(
+      'POST /a | bypass',
+      'POST /a + POST /b | bypass',
+      'POST /b + POST /c | bypass',
+    );
+    expect(ids).toEqual(['POST /a, POST /b + POST /c: bypass']);
+  });
+
   it('accepts all runs of its cause, whatever their order is', () => {
     const text = fc
       .tuple(

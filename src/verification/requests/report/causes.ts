@@ -99,8 +99,15 @@ export function requestOf(finding: Finding): string {
 
 export function identify(findings: readonly Finding[]): string {
   const kinds = findings.map(({ kind }) => kind);
+  const requests = findings.map(requestOf);
+  // The id of a request that uses a refused server accepts its races too, so it need not name them.
+  const isImplied = (finding: Finding) =>
+    isLimitation(finding) &&
+    requests.some(
+      (name) => name !== requestOf(finding) && requestOf(finding).split(' + ').includes(name),
+    );
   const parts = [
-    findings.map(requestOf),
+    findings.filter((finding) => !isImplied(finding)).map(requestOf),
     kinds.filter((kind) => !kinds.some((other) => other === unreported[kind])),
     findings.flatMap(placesOf),
   ];
