@@ -136,7 +136,7 @@ async function runLongEnough<Run extends { readonly stdout: string }>(
   seconds = 1,
 ): Promise<Run> {
   const run = await start(['--duration', `${seconds}s`]);
-  const wasIdle = /UNKNOWN +no (operation|write) succeeded/.test(run.stdout);
+  const wasIdle = /^no (operation|write) succeeded/m.test(run.stdout);
   return wasIdle && seconds < 64 ? runLongEnough(start, 4 * seconds) : run;
 }
 

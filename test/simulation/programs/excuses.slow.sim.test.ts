@@ -48,8 +48,13 @@ describe('a fault excuses', () => {
   } as const;
   const delays = { seeds: 25, faults: ['delay', 'split', 'pause'], programs: { web } } as const;
 
+  test('an error with which a driver has replaced that of its socket', async () => {
+    // Every refusal is excused too, so no run with that fault reaches a verdict.
+    const { message } = await failure(resets, () => driver.connect()());
+    expect(message).toMatch(/^some of the requested faults never took effect .*\(refuse\)/);
+  });
+
   test.each<[string, Program]>([
-    ['an error with which a driver has replaced that of its socket', () => driver.connect()()],
     [
       'a call that a driver rejects long after its connection broke',
       async ({ sleep }) => {

@@ -2,15 +2,19 @@
 
 import { expect, test } from 'vitest';
 import { checkText } from '../../../src/verification/checkers/check.ts';
+import { partialMark } from '../../../src/verification/checkers/history/write-history.ts';
 import { type HistoryResult, stepBudget } from '../../../src/verification/checkers/result.ts';
 
 /** The operations follow each other, 100 time units apart. */
-function checked(operations: readonly object[]): HistoryResult {
+function checked(operations: readonly object[], marks: readonly object[] = []): HistoryResult {
   const lines = operations.map((each, at) =>
     JSON.stringify({ client: 1, key: 'a', call: at * 100, return: at * 100 + 1, ...each }),
   );
-  const options = { model: 'register', budget: stepBudget(1000), allowUnwritten: false };
-  return checkText(lines.join('\n'), options) as HistoryResult;
+  const options = { model: 'register', budget: stepBudget(1000) };
+  return checkText(
+    [...marks.map((mark) => JSON.stringify(mark)), ...lines].join('\n'),
+    options,
+  ) as HistoryResult;
 }
 
 const txn = (...value: readonly unknown[]) => ({
@@ -57,4 +61,12 @@ test('transactions have no verdict if none of their reads can be matched with a 
     why: expect.stringMatching(/^all 2 reads match/),
   });
   expect(resultAfter('2').verdict).toBe('valid');
+});
+
+test('in a recording, a read at one may return the initial value, but no second unexplained one', () => {
+  const weak = (value: string) => ({ f: 'read-one', out: { ok: true, value } });
+  const verdictOf = (...operations: object[]) => checked(operations, [partialMark]).verdict;
+  expect(verdictOf(write('1'), read('1'), weak('old'))).toBe('valid');
+  expect(verdictOf(write('1'), read('1'), weak('old'), weak('other'))).toBe('unknown');
+  expect(verdictOf(read('first'), write('1'), read('1'), weak('old'))).toBe('unknown');
 });

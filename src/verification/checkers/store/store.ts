@@ -34,7 +34,12 @@ import {
 import { type CheckedKey, checkAtomicity, sharedKeys } from './atomicity.ts';
 import { counter, counterByVersions } from './counter.ts';
 import { expiriesOf, keepsTtl } from './expiries.ts';
-import { type Assumptions, assumptionsOf, firstWritesOf } from './unrecorded.ts';
+import {
+  type Assumptions,
+  assumptionsOf,
+  firstWritesOf,
+  type UnwrittenValue,
+} from './unrecorded.ts';
 
 const beyondRegisters = ['incr', 'txn', 'read-one'];
 export const storeFunctions = ['read', 'write', 'cas', 'delete', ...beyondRegisters];
@@ -232,11 +237,17 @@ const unwrittenRead = 'reads of values that no recorded operation wrote';
 function describeUnwritten(
   keys: readonly KeyAssumptions[],
 ): Record<'inherited' | 'later', string | false> {
-  const inherited = keys.flatMap((each) => each.inherited ?? []);
-  const later = keys.flatMap((key) => [
-    ...key.unwritten.filter((each) => each !== key.inherited),
-    ...key.weakReads.slice(0, 1).map((access) => ({ value: access.output, access })),
-  ]);
+  const inherited: UnwrittenValue[] = [];
+  const later: UnwrittenValue[] = [];
+  for (const key of keys) {
+    const weak = key.weakReads.map((access) => ({ value: access.output, access }));
+    // A read at `one` may return the initial value at any time, even after it was overwritten.
+    const first = key.inherited ?? weak[0];
+    const isOther = ({ value }: UnwrittenValue) =>
+      !first || canonical(value) !== canonical(first.value);
+    if (first !== undefined) inherited.push(first);
+    later.push(...key.unwritten.filter(isOther), ...weak.filter(isOther).slice(0, 1));
+  }
   const describe = (values: typeof later): string | false => {
     const examples = values
       .slice(0, examplesMax)
