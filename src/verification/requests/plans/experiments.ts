@@ -1,10 +1,11 @@
 // Lists the races and faults for one target, from the calls that its requests cause without faults.
 
 import { groupBy } from '../../../foundation/arrays.ts';
+import type { Write } from '../../effects/changes.ts';
 import type { CallFault } from '../../faults/planned-fault.ts';
 import { isNamed, listWords } from '../../postgres/named-tables.ts';
 import type { References, TrialResult } from '../checks/references.ts';
-import type { Call, PathRequest, Place } from '../runs/observations.ts';
+import type { Call, Place } from '../runs/observations.ts';
 import { experimentTuning } from '../tuning.ts';
 import type { TrialPlan } from './trial.ts';
 
@@ -34,7 +35,7 @@ export type Rounds = readonly (readonly TrialPlan[])[];
 
 /** The requests at once, and each of them held before each of its writes and before each commit. */
 export async function listRaces(references: References): Promise<Rounds> {
-  const { requests } = references.target;
+  const { requests, sharedTables } = references.target;
   // Equal requests get one id, so that their orders are not tried separately.
   const ids = requests.map((one) => requests.find(({ hash }) => hash === one.hash)?.id ?? one.id);
   const all = requests.length === 1 ? references.twice.order : ids.slice(0, raceSizeMax);
@@ -53,7 +54,10 @@ export async function listRaces(references: References): Promise<Rounds> {
   const held = firsts.map((id, at) => {
     const order = [id, ...all.toSpliced(all.indexOf(id), 1)];
     const calls = selectCalls(references, alone[at] as TrialResult);
-    const writes = calls.filter(isWriteOfRequest);
+    // The others cannot notice a statement on another table, so a hold before the next one does the same.
+    const matters = (call: Call) =>
+      !sharedTables || call.name === 'COMMIT' || namesAny(call, sharedTables);
+    const writes = calls.filter(isWriteOfRequest).filter(matters);
     const hold = ({ request }: Call, sent: readonly string[], ms: number) =>
       references.createPlan({ kind: 'race', order: sent }, [
         createFault(request, { kind: 'connection', how: 'delay' }, ms),
@@ -70,7 +74,7 @@ export async function listRaces(references: References): Promise<Rounds> {
     const outsideAt = writes.findIndex(({ kinds }) => kinds.includes('http-error'));
     const overtaken =
       hasWebhooks && requests.length === 1 && outsideAt >= 0 ? writes.slice(outsideAt + 1) : [];
-    const others = requests.filter((each) => each.id !== id);
+    const ofOthers = requests.flatMap((each) => (each.id === id ? [] : each.writes));
     return {
       promising: [
         ...(requests.length === 1 ? listWritesAfterJob(calls) : []).map((call) =>
@@ -82,7 +86,7 @@ export async function listRaces(references: References): Promise<Rounds> {
       others: [
         ...writes.slice(1, -1).map((call) => hold(call, order, holdMs)),
         ...autocommits.slice(1, -1).map(holdCommit),
-        ...listLaterReads(calls, others).map((call) => hold(call, order, holdMs)),
+        ...listLaterReads(calls, ofOthers).map((call) => hold(call, order, holdMs)),
         ...overtaken.map((call) => hold(call, [id], overtakeMs)),
       ],
     };
@@ -213,13 +217,17 @@ function listWritesAfterJob(calls: readonly Call[]): readonly Call[] {
  * A checkout may read the cart's total, and then its items, before it writes anything. Only a hold between
  * the two reads lets another request change both.
  */
-function listLaterReads(calls: readonly Call[], others: readonly PathRequest[]): readonly Call[] {
-  const tables = others.flatMap(({ writes }) => writes.map(({ table }) => table));
-  const reads = calls.filter(({ phase, isWrite, name, shape }) => {
-    const words = listWords([name, shape]);
-    return phase === 'request' && !isWrite && tables.some((table) => isNamed(table, words));
-  });
-  return firstAndLast(reads.slice(1));
+function listLaterReads(calls: readonly Call[], ofOthers: readonly Write[]): readonly Call[] {
+  const tables = ofOthers.map(({ table }) => table);
+  const uses = calls.filter(
+    (call) => call.phase === 'request' && (call.isWrite || namesAny(call, tables)),
+  );
+  return firstAndLast(uses.slice(1).filter(({ isWrite }) => !isWrite));
+}
+
+function namesAny({ name, shape }: Call, tables: readonly string[]): boolean {
+  const words = listWords([name, shape]);
+  return tables.some((table) => isNamed(table, words));
 }
 
 function firstAndLast(calls: readonly Call[]): readonly Call[] {

@@ -6,7 +6,7 @@ import { groupBy } from '../../../foundation/arrays.ts';
 import { netChanges, subjectOf } from '../../effects/changes.ts';
 import { isNamed } from '../../postgres/named-tables.ts';
 import type { Exclusions, Reason } from '../report/exclusions.ts';
-import type { PathRequest, TrialObservations } from '../runs/observations.ts';
+import type { IdleObservations, PathRequest, TrialObservations } from '../runs/observations.ts';
 import { experimentTuning, trialTuning } from '../tuning.ts';
 import { formatStatus, type Survey } from './survey.ts';
 import { createTarget, mayDisturb, type Target } from './targets.ts';
@@ -43,7 +43,7 @@ export class Neighbors {
       const pairs = writers
         .slice(0, at)
         .map((earlier): Pair => [earlier, later])
-        .filter((pair) => !racesAnyway(pair) && sharesTable(survey, pair))
+        .filter((pair) => !racesAnyway(pair) && listSharedTables(survey, pair).length > 0)
         .reverse();
       // In a loop, the nearest predecessor of each kind stands for the others.
       return Array.from(groupBy(pairs, kindOf).values(), ([nearest]) => nearest as Pair);
@@ -79,7 +79,7 @@ export class Neighbors {
       const target = hasTime() ? await this.#arrangePair(pair) : createTarget(pair);
       if (target !== null) {
         this.#raced.add(kindOf(pair));
-        return yield target;
+        return yield { ...target, sharedTables: listNamedTables(this.#survey, pair) };
       }
       this.#dependent.push(pair);
     }
@@ -143,14 +143,28 @@ function kindOf(pair: Pair): string {
   return pair.map(describe).sort().join(' + ');
 }
 
-function sharesTable({ idle }: Survey, [one, other]: Pair): boolean {
-  const uses = ({ words, writes }: PathRequest, table: string) =>
-    isNamed(table, words) ||
-    writes.some((write) => write.table === table) ||
-    // A view or a function may read any table.
-    idle.viewsAndFunctions.some((name) => isNamed(name, words));
-  const isStored = (table: string) => idle.catalog.some((each) => each.table === table);
-  const writesFor = (writer: PathRequest, user: PathRequest) =>
-    writer.writes.some(({ table }) => isStored(table) && uses(user, table));
-  return writesFor(one, other) || writesFor(other, one);
+function listSharedTables({ idle }: Survey, [one, other]: Pair): readonly string[] {
+  const uses = (request: PathRequest, table: string) =>
+    isNamed(table, request.words) || writes(request, table) || callsCode(idle, request);
+  const isShared = (table: string) =>
+    (writes(one, table) && uses(other, table)) || (writes(other, table) && uses(one, table));
+  return idle.catalog.map(({ table }) => table).filter(isShared);
+}
+
+/** Null if a trigger, a view or a function reaches a shared table from a statement that does not name it. */
+function listNamedTables(survey: Survey, pair: Pair): readonly string[] | null {
+  const tables = listSharedTables(survey, pair);
+  const hidesTable = (request: PathRequest) =>
+    callsCode(survey.idle, request) ||
+    tables.some((table) => writes(request, table) && !isNamed(table, request.words));
+  return pair.some(hidesTable) ? null : tables;
+}
+
+/** A view or a function may read any table. */
+function callsCode({ viewsAndFunctions }: IdleObservations, { words }: PathRequest): boolean {
+  return viewsAndFunctions.some((name) => isNamed(name, words));
+}
+
+function writes(request: PathRequest, table: string): boolean {
+  return request.writes.some((write) => write.table === table);
 }

@@ -20,6 +20,8 @@ export interface Target {
   readonly arrangement: Arrangement;
   /** Why it is not tested, or null if it is. */
   readonly skipped: string | null;
+  /** If set, its requests affect each other only by the statements that name one of these. */
+  readonly sharedTables?: readonly string[] | null;
 }
 
 interface Refusal {
