@@ -25,6 +25,7 @@ import {
   type Detail,
   describeUntestedFaults,
   evidenceLines,
+  missedAllFaults,
 } from '../../../verification/checkers/evidence.ts';
 import { wrapResult } from '../../terminal/columns.ts';
 import { RunProgress } from '../../terminal/phases.ts';
@@ -84,7 +85,10 @@ async function searchUntilTested(
   const { verdict, checkedRun } = found.run;
   const { faults } = found.evidence;
   const remedy = 'use more --seeds, or leave them out of --faults';
-  const why = describeUntestedFaults(faults && testableFaults(faults, checkedRun), remedy);
+  const testable = faults && testableFaults(faults, checkedRun);
+  // A single seed repeats one run, which needs only some fault.
+  const why =
+    seeds > 1 || missedAllFaults(testable) ? describeUntestedFaults(testable, remedy) : null;
   if (verdict !== 'valid' || why === null) return found;
   if (seeds > 1 && seeds < seedsEnough) return searchUntilTested(search, 2 * seeds);
   const unknown = { verdict: 'unknown', why } as const;

@@ -47,7 +47,10 @@ describe.concurrent('with each flaw', () => {
     const settle = verdict === 'valid' ? '200s' : '6s';
     const line = `--workload ${workload} --set flaw=${flaw} --faults ${order} --settle ${settle}`;
     const { lab, result } = await run(line, context.onTestFinished);
-    expect(result.verdict, result.why).toBe(verdict);
+    // Even a correct counter has no verdict if a fault has kept an addition without a response from it.
+    const mayHideLoss =
+      verdict === 'valid' && /^\d+ additions? with an unknown outcome/.test(result.why);
+    expect(result.verdict, result.why).toBe(mayHideLoss ? 'unknown' : verdict);
     expect(result.evidence.faults.effective.partition).toBeGreaterThan(0);
     if (verdict === 'valid') expect(result.evidence.recovery.convergedMs).toBeGreaterThan(0);
     else {
