@@ -14,7 +14,7 @@ it('records a request that has the id of one whose client has gone', () => {
     emit,
   });
   const request = { id: 1, consistency: 'quorum', operation: { kind: 'get', key: 'a' } } as Request;
-  const result = { kind: 'read', value: null, version: null } as const;
+  const result = { kind: 'read', value: null, version: null, via: nodeId('node1') } as const;
   operations.onRequest(connectionId('gone'), request);
   operations.onRequest(connectionId('next'), request);
   operations.onReply(1, connectionId('next'), { id: request.id, result });

@@ -1,14 +1,17 @@
 // Which requests of a path race as neighbors. The corpus has the bugs that such races find.
 
 import { describe, expect, it } from 'vitest';
+import type { NotCompared, RequestResult } from '../../../src/verification/requests/types.ts';
 import { withSchema } from '../postgres/simulated.ts';
 import { check, logEvent, post, type Route, schema, takeCopy } from './library.ts';
 
 const racesOnly = { faults: [] };
 
 async function listPairs(routes: Record<string, Route>, path: () => Promise<unknown>) {
-  const { verdict, requests, notCompared } = await check(routes, racesOnly, path);
-  expect(verdict).toBe('valid');
+  const result = await check(routes, racesOnly, path);
+  const requests: readonly RequestResult[] = result.requests;
+  const notCompared: readonly NotCompared[] = result.notCompared;
+  expect(result.verdict).toBe('valid');
   const raced = requests.filter(({ request, races }) => request.includes(' + ') && races > 0);
   const named = notCompared.filter(({ reason }) => reason.startsWith('no race'));
   return {
