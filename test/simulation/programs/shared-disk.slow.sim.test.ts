@@ -191,12 +191,14 @@ describe('a fault', () => {
       programs: { a },
       faults: ['power-cut', 'crash'] as const,
     };
-    const seen = await outcomes(options, async ({ dir, finished }) => {
+    const program: Program = async ({ dir, finished }) => {
       fs.writeFileSync(`${dir}/own`, 'kept');
       await finished();
       return fs.readFileSync(`${dir}/own`);
-    });
-    expect(seen).toEqual(['kept']);
+    };
+    expect(await outcomes({ ...options, faults: ['crash'] }, program)).toEqual(['kept']);
+    // A disk that the test shares never loses power.
+    await expect(outcomes(options, program)).rejects.toThrow(/never took effect .*\(power-cut\)/);
   });
 
   test('that skews the clock moves it for all programs of the disk', async () => {
