@@ -13,6 +13,8 @@ export interface Write {
   readonly partition?: string;
   /** Empty if the table has no primary key. */
   readonly keyColumns: readonly string[];
+  /** The columns that are unique by themselves. */
+  readonly uniqueColumns?: readonly string[];
   /** Columns whose values the database generates, if variants cannot be relied on to show that. */
   readonly generated?: readonly string[];
   readonly before: Row | null;

@@ -38,7 +38,7 @@ export interface ReferenceRuns {
   readonly tables: readonly [plain: readonly string[], ...variants: (readonly string[])[]];
   /** Columns that are generated even if they are equal in the variants, as `table.column`. */
   readonly generated: readonly string[];
-  /** The primary keys of the plain run's rows. Such a value is an id, even if it is made from the time. */
+  /** The values of unique columns in the plain run. Each is an id, even if it is made from the time. */
   readonly ids: readonly string[];
   /** How much later than in the plain run something can happen in a variant. */
   readonly spanMs: number;

@@ -5,7 +5,8 @@ import type { Row, Write } from '../effects/changes.ts';
 import { variantTuning } from '../requests/tuning.ts';
 import type { Rows } from './sessions.ts';
 
-export interface Table extends Pick<Write, 'table' | 'partition' | 'keyColumns' | 'generated'> {
+export interface Table
+  extends Pick<Write, 'table' | 'partition' | 'keyColumns' | 'uniqueColumns' | 'generated'> {
   readonly columns: readonly string[];
   /** The columns that take a value in an INSERT. Null if the log lacks the old values of rows. */
   readonly storedColumns?: readonly string[] | null;
@@ -61,6 +62,8 @@ export const selectTables = (newIdsFrom: number) => `SELECT c.oid::regclass, jso
     'columns', ARRAY(${columns} ORDER BY attnum),
     'storedColumns', CASE WHEN relreplident = 'f' THEN ARRAY(${columns} AND attgenerated = '') END,
     'keyColumns', ARRAY(${columns} AND attnum IN (SELECT unnest((${rowKey})))),
+    'uniqueColumns', ARRAY(${columns} AND attnum IN (SELECT indkey[0] FROM pg_index
+      WHERE indrelid = c.oid AND indisunique AND indnkeyatts = 1)),
     'generated', ARRAY(${columns} AND (atthasdef OR attidentity <> '') AND EXISTS (SELECT FROM pg_sequence
       WHERE seqrelid IN (${sequencesOfColumn}) AND (attidentity = 'a' OR ${mayNotShift(newIdsFrom)})))
   ) FROM pg_class c WHERE ${isOfUser} AND relkind IN ('r', 'p', 'm') ORDER BY c.oid`;

@@ -1,7 +1,7 @@
 // Races between different requests: each bug, and a correct service that resembles it.
 
 import assert from 'node:assert/strict';
-import { randomUUID } from 'node:crypto';
+import { randomInt, randomUUID } from 'node:crypto';
 import { text as readText } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
 import type { Program } from '../../../src/simulation/programs/simulate.ts';
@@ -267,4 +267,15 @@ describe('generated values keep their relations', () => {
 it('a name with the time may be the same in requests that are sent at once', async () => {
   const lend: Route = ({ sql }) => logEvent(sql, `export-${Date.now()}.csv`);
   expect((await check({ lend }, racesOnly)).failures).toEqual([]);
+});
+
+it('finds a reference to nothing, if a unique column has ids that begin with the time', async () => {
+  const join: Route = async ({ sql }) => {
+    const known = await sql('SELECT code FROM loans');
+    const code = known?.code ?? `${Date.now()}${randomInt(100_000, 1_000_000)}`;
+    await sql('INSERT INTO loans (id, code) VALUES (1, $1) ON CONFLICT DO NOTHING', code);
+    return logEvent(sql, `${code}`);
+  };
+  const { ids } = await check({ lend: join }, racesOnly);
+  expect(ids).toEqual(['POST /lend: race: events.kind']);
 });

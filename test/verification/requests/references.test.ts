@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { Variant } from '../../../src/verification/requests/plans/trial.ts';
 import { insert, type Script, search } from './scripted-service.ts';
 
-const account = (id: string) => ({ ...insert('accounts', { id }), keyColumns: ['id'] });
+const account = (id: string) => ({ ...insert('accounts', { id }), uniqueColumns: ['id'] });
 const order = (of: string) => insert('orders', { account: of });
 
 it.each<[string, (number: number) => string]>([

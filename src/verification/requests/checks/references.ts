@@ -318,7 +318,7 @@ export class References {
       variants: variants.map((variant) => effectOf(variant)),
       tables: [tablesOf(plain), ...variants.map(tablesOf)],
       generated,
-      ids: (plain.writes ?? []).flatMap(listId),
+      ids: (plain.writes ?? []).flatMap(listIds),
       spanMs: 2 * settleMs + variantTuning.clockSlackMs,
       noise: [...this.#background, ...omitted],
       ignore,
@@ -438,9 +438,8 @@ export function distanceOf({ comparison }: Match): number {
 }
 
 /** A time may well be a part of a longer key, as in a table of measurements. */
-function listId({ keyColumns: [column = '', ...others], after }: Write): readonly string[] {
-  const id = after?.[column];
-  return id === undefined || others.length > 0 ? [] : [id];
+function listIds({ uniqueColumns = [], after }: Write): readonly string[] {
+  return uniqueColumns.flatMap((column) => after?.[column] ?? []);
 }
 
 /** The values of the response that are not generated. */
