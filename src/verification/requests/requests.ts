@@ -149,6 +149,10 @@ export class RequestSearch {
     for (const test of this.#tests)
       for (const verdict of checkMissedFaults(test)) this.#add(test, verdict);
     await this.conclude();
+    // dsys cannot make up the request of a second user, and most limits break only if there is one.
+    const hasRival = survey.requests.some(({ outcome }) => outcome?.isSuccess === false);
+    if (!hasRival && this.rows.some(({ races }) => races > 0))
+      this.#exclusions.add([{ name: 'two users who want the same thing', reason: 'no-rival' }]);
     // A replay tests only one request, so it cannot tell that the findings of others are gone.
     for (const [id, count] of this.#accepted) if (saved && count === 0) this.#accepted.delete(id);
     // These are compared as mails, which a run cannot know if none gets through.

@@ -39,7 +39,7 @@ describe.concurrent('a race', { timeout: 900_000 }, () => {
     const result = await searchRoute('lookup', { PGOPTIONS: `-c synchronous_commit=${setting}` });
     expect(result).toMatchObject({ verdict: 'valid', requests: [{ races }] });
     expect(result.excluded.filter((text: string) => text.includes('race'))).toEqual(
-      named.map((each) => expect.stringMatching(each)),
+      [/two users who want/, ...named].map((each) => expect.stringMatching(each)),
     );
   });
 

@@ -70,6 +70,7 @@ it('the effects that the log lacks are named', async () => {
       'the materialized view stock',
       'the positions of sequences',
       expect.stringContaining('work that begins'),
+      'two users who want the same thing',
     ],
   ]);
 });

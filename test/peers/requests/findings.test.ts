@@ -158,7 +158,9 @@ describe('requests finds', () => {
       path,
     );
     expect(failures).toEqual(['POST /listed/* is not idempotent', 'POST /keyed is not idempotent']);
-    expect(requests[0].notes).toEqual(['sent twice, it takes effect twice']);
+    expect(requests[0].notes).toEqual([
+      'sent twice, it takes effect twice; if it must not, use requests.idempotent',
+    ]);
   });
 
   it('a crash after a fault, and fails only with strict', async () => {

@@ -13,7 +13,7 @@ async function listPairs(routes: Record<string, Route>, path: () => Promise<unkn
   const notCompared: readonly NotCompared[] = result.notCompared;
   expect(result.verdict).toBe('valid');
   const raced = requests.filter(({ request, races }) => request.includes(' + ') && races > 0);
-  const named = notCompared.filter(({ reason }) => reason.startsWith('no race'));
+  const named = notCompared.filter(({ reason }) => reason.startsWith('no race, because'));
   return {
     raced: raced.map(({ request }) => request),
     named: named.map(({ name, reason }) => `${name}: ${reason}`),

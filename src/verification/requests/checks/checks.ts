@@ -30,7 +30,9 @@ async function checkRepetition(references: References, result: TrialResult): Pro
     return checkData(references, { ...result, failure: null }, [once], () => 'not-idempotent');
   const match = await references.compare(effectOf(result), once);
   const added = [...match.comparison.extra, ...match.comparison.repeated];
-  if (second) return added.length === 0 ? [] : [{ note: 'sent twice, it takes effect twice' }];
+  const { idempotent } = references.survey.runner.wording;
+  const note = `sent twice, it takes effect twice; if it must not, use ${idempotent}`;
+  if (second) return added.length === 0 ? [] : [{ note }];
   const warning: Finding = { kind: 'refusal-writes', severity: 'warning', plan, match };
   // A request that the path expects to be refused may count its attempts, as a wrong password does.
   const hasWritten = first

@@ -30,6 +30,7 @@ const describeReasons = (wording: Wording) => ({
   worker: 'commands to Redis that get no faults, because a worker sends them',
   routine: 'commands to Redis that get no faults, because the idle service sends them too',
   heartbeat: `no faults, because they look like a heartbeat (for a poll, raise ${wording.settle})`,
+  'no-rival': 'no race, until the path has a request that is refused',
   dependent: 'no race, because the second depends on an earlier response',
   untried: 'no race, because other pairs came first',
   serialized: 'no race, because the service makes the second request wait',
