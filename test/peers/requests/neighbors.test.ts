@@ -1,5 +1,6 @@
 // Which requests of a path race as neighbors. The corpus has the bugs that such races find.
 
+import { randomUUID } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { NotCompared, RequestResult } from '../../../src/verification/requests/types.ts';
 import { withSchema } from '../postgres/simulated.ts';
@@ -37,19 +38,20 @@ it('races only requests that share a table, and a loop only once', async () => {
 });
 
 it.each([
-  ['is refused', 404],
-  ['changes nothing', 200],
-])('names a pair whose second request %s without the id from the first', async (_, status) => {
+  ['is refused', 'id', 404],
+  ['changes nothing', 'id', 200],
+  ['is refused', 'code', 404],
+])('names a pair whose second request %s without the %s from the first', async (_, key, status) => {
   const routes: Record<string, Route> = {
-    loans: ({ sql }) => sql('INSERT INTO loans DEFAULT VALUES RETURNING id'),
+    loans: ({ sql }) => sql(`INSERT INTO loans (code) VALUES ($1) RETURNING ${key}`, randomUUID()),
     async renew({ sql, request }) {
-      const text = `UPDATE loans SET code = 'renewed' WHERE id = $1 RETURNING id`;
+      const text = `UPDATE loans SET at = at + '1 day' WHERE ${key} = $1 RETURNING id`;
       return (await sql(text, request.headers.loan)) ? 200 : status;
     },
   };
   const path = async () => {
-    const { id } = (await (await post('/loans')).json()) as { id: number };
-    await post('/renew', { headers: { loan: `${id}` } });
+    const loan = (await (await post('/loans')).json()) as Record<string, unknown>;
+    await post('/renew', { headers: { loan: `${loan[key]}` } });
   };
   expect(await listPairs(routes, path)).toEqual({
     raced: [],

@@ -88,6 +88,7 @@ export class Neighbors {
   async #arrangePair(pair: Pair): Promise<Target | null> {
     const [earlier, later] = pair;
     const { requests, runner } = this.#survey;
+    if (later.borrowed?.some(([, id]) => id === earlier.id)) return null;
     const between = requests.slice(requests.indexOf(earlier) + 1, requests.indexOf(later));
     const early = createTarget(pair, { at: earlier.id, moved: later.id });
     if (await this.#succeeds(early)) return early;
@@ -102,7 +103,7 @@ export class Neighbors {
 
   /**
    * True if the requests work as in the path when they follow each other. In a variant, the first responds
-   * with other ids and tokens than those that the second was recorded with.
+   * with other ids than those that the second was recorded with.
    */
   async #succeeds(target: Target): Promise<boolean> {
     const variant = { number: 1, delayMs: trialTuning.earlyRetryMs, hasSmallShift: true };

@@ -56,7 +56,14 @@ export async function surveyPath(
   const parse = (option: 'ignore' | 'atLeastOnce') =>
     options[option].flatMap((name) => parsePlace(option, name, { ...idle, hosts }, wording));
   const places = { ignore: parse('ignore'), atLeastOnce: parse('atLeastOnce') };
-  const requests = maskNames(survey.requests, baseline.requests);
+  // A word that the first run has too, such as the name of a field, is known without a response.
+  const fixed = new Set(
+    baseline.requests.flatMap(({ borrowed = [] }) => borrowed.map(([word]) => word)),
+  );
+  const requests = maskNames(survey.requests, baseline.requests).map((request) => ({
+    ...request,
+    borrowed: request.borrowed?.filter(([word]) => !fixed.has(word)) ?? [],
+  }));
   return { settings, runner, options: { ...options, ...places }, requests, idle };
 }
 

@@ -50,6 +50,8 @@ export interface PathRequest {
   outcome: Outcome | null;
   /** In a survey: what its batch has written. Except for a GET, only the first write of each kind. */
   writes: readonly TimedWrite[];
+  /** The words that it has from earlier responses, and the ids of their requests. See word-origins.ts. */
+  borrowed?: readonly (readonly [word: string, id: string])[];
   /** In a survey: the words in the SQL of its batch, which show the tables that it reads. */
   words: readonly string[];
   /** In a survey: what else its batch has done. */

@@ -20,6 +20,7 @@ import type {
   PathRequest,
   TimedWrite,
 } from '../../../../verification/requests/runs/observations.ts';
+import { WordOrigins } from '../../../../verification/requests/runs/word-origins.ts';
 import { limits, pathTuning } from '../../../../verification/requests/tuning.ts';
 import { type InterceptedRequest, interceptRequests } from '../../../network/interceptor.ts';
 import type { ProcessSockets } from '../../../network/process-sockets.ts';
@@ -47,6 +48,7 @@ export class PathDriver {
   readonly #withheld: Held[] = [];
   /** The first is in progress, and the others wait for their turn. */
   readonly #deliveries: (() => void)[] = [];
+  readonly #origins = new WordOrigins();
   #recorded: Exchange | undefined;
   #batches = 0;
   /** True once further requests no longer belong to the path. */
@@ -220,6 +222,10 @@ export class PathDriver {
     });
     const reply = await request.send(run.settings.timeMs);
     seen.outcome = describeReply(request, reply, options);
+    if (typeof experiment !== 'object') {
+      seen.borrowed = this.#origins.onRequest(request);
+      this.#origins.onReply(seen.id, reply);
+    }
     if (isMoved && typeof reply !== 'string') {
       const response = reply.bytes.toString('latin1');
       this.#recorded = { request: request.bytes.toString('latin1'), response };
