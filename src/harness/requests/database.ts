@@ -68,7 +68,7 @@ export class Database {
 
   get log(): Pick<
     WriteLog,
-    'listTables' | 'listViewsAndFunctions' | 'listSecuredTables' | 'shiftCounters'
+    'listTables' | 'listNamesOfCode' | 'listSecuredTables' | 'shiftCounters'
   > {
     return this.#log;
   }

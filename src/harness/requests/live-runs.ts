@@ -232,7 +232,7 @@ export class LiveRuns {
       writes,
       shapes: [...traffic.routine.keys()],
       catalog: database.log.listTables(true),
-      viewsAndFunctions: database.log.listViewsAndFunctions(),
+      namesOfCode: database.log.listNamesOfCode(),
       mailServers: this.#service.mailServers,
       outsidePlaces: [...mocks.effects.places],
     };

@@ -164,13 +164,12 @@ export class WriteLog {
     ]);
   }
 
-  /** The names of those that the service or its extensions have defined. */
-  listViewsAndFunctions(): readonly string[] {
+  /** The views, the functions, and the tables with a trigger or a policy. Each may reach any table. */
+  listNamesOfCode(): readonly string[] {
+    const code = /^(?:view|function|(?:trigger|policy) .* on table) ([^(]+)/;
     return [...this.#databases.values()]
       .flatMap(({ catalog }) => [...catalog.objects.keys()])
-      .flatMap(
-        (object) => /^(?:view|function) ([^(]+)/.exec(object)?.[1]?.replaceAll('"', '') ?? [],
-      );
+      .flatMap((object) => code.exec(object)?.[1]?.replaceAll('"', '') ?? []);
   }
 
   /** The tables with row-level security. */

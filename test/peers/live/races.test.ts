@@ -48,7 +48,7 @@ describe.concurrent('a race', { timeout: 900_000 }, () => {
     [{ ONE_WORKER: '1' }, false],
   ])('with %j is taken to be prevented by the service: %s', async (env, isPrevented) => {
     const { verdict, excluded } = await searchRoute('spend', env);
-    expect(verdict).toBe('valid');
+    expect(verdict).toBe(isPrevented ? 'valid' : 'unknown');
     expect(excluded.join().includes('makes the second request wait')).toBe(isPrevented);
   });
 });

@@ -95,6 +95,32 @@ describe('a race of neighbors', () => {
     expect(await listIds({ lend, report: reportFrom('stock') }, options)).toEqual(torn);
   });
 
+  it('is tried if one reads in a trigger', async () => {
+    const options = withSchema(`${schema}
+      CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        NEW.tries = (SELECT count(*) FROM loans); RETURN NEW; END $$;
+      CREATE TRIGGER note BEFORE INSERT ON events FOR EACH ROW EXECUTE FUNCTION note()`);
+    const routes: Record<string, Route> = {
+      join: ({ sql }) => sql('INSERT INTO loans DEFAULT VALUES'),
+      log: ({ sql }) => logEvent(sql, 'visit'),
+    };
+    const { requests } = await check(routes, { ...racesOnly, ...options }, inTurn(['join', 'log']));
+    expect(requests.at(-1)).toMatchObject({ request: 'POST /join + POST /log', skipped: null });
+  });
+
+  it('is tried if the second succeeds, but writes only when it comes first', async () => {
+    const greetOnce =
+      (kind: string): Route =>
+      async ({ transaction }) =>
+        transaction(async (sql) => {
+          if (await sql('SELECT 1 FROM events WHERE kind <> $1', kind)) return;
+          await sql('INSERT INTO events VALUES ($1, $2) ON CONFLICT DO NOTHING', kind.length, kind);
+        });
+    expect(await listIds({ join: greetOnce('join'), order: greetOnce('order') })).toEqual([
+      'POST /join + POST /order: race: events',
+    ]);
+  });
+
   it('is tried if the second needs a request in between', async () => {
     const ids = await listIds({
       report: reportFrom('books'),

@@ -175,7 +175,7 @@ function run(script: Script, { experiment, faults }: Plan): PathRun {
   const idle = {
     shapes: [],
     catalog,
-    viewsAndFunctions: [],
+    namesOfCode: [],
     mailServers: ['mail'],
     outsidePlaces: [],
   };

@@ -25,6 +25,7 @@ export class Neighbors {
   /** The kinds of the pairs that race. */
   readonly #raced = new Set<string>();
   readonly #dependent: Pair[] = [];
+  readonly #pairsMax: number;
   #run: Run;
 
   /** `skipped` are the requests that could not race even with themselves. */
@@ -32,18 +33,19 @@ export class Neighbors {
     this.#survey = survey;
     this.#exclusions = exclusions;
     this.#run = survey.runner.run;
-    const writers = survey.requests
-      .filter((each) => mayDisturb(survey, each) && !skipped.includes(each))
-      .filter(
-        ({ outcome, isWebhook, writes }) => outcome?.isSuccess && !isWebhook && writes.length > 0,
-      );
-    const racesAnyway = ([one, other]: Pair) =>
-      one.hash === other.hash || one.batch === other.batch;
-    this.#queues = writers.map((later, at) => {
+    const successes = survey.requests.filter(
+      (each) => mayDisturb(survey, each) && each.outcome?.isSuccess && !each.isWebhook,
+    );
+    const writers = successes.filter((each) => isWriter(each) && !skipped.includes(each));
+    // A request may respond with 200 and do nothing, only because an earlier one has taken its chance.
+    const mayWrite = (each: PathRequest) =>
+      isWriter(each) ? writers.includes(each) : each.method !== 'GET';
+    this.#pairsMax = Math.max(neighborsMin, writers.length);
+    this.#queues = successes.filter(mayWrite).map((later) => {
       const pairs = writers
-        .slice(0, at)
+        .filter((earlier) => earlier.batch < later.batch && earlier.hash !== later.hash)
         .map((earlier): Pair => [earlier, later])
-        .filter((pair) => !racesAnyway(pair) && listSharedTables(survey, pair).length > 0)
+        .filter((pair) => listSharedTables(survey, pair).length > 0)
         .reverse();
       // In a loop, the nearest predecessor of each kind stands for the others.
       return Array.from(groupBy(pairs, kindOf).values(), ([nearest]) => nearest as Pair);
@@ -55,14 +57,17 @@ export class Neighbors {
    * requests. Once `hasTime` returns false, it makes no more runs, and yields the nearest as they might race.
    */
   async *arrange(hasTime: () => boolean): AsyncGenerator<Target> {
-    const pairsMax = Math.max(neighborsMin, this.#queues.length);
+    const pairsMax = this.#pairsMax;
     for (const queue of this.#queues) yield* this.#arrangeNext(queue, hasTime);
     const hasRoom = () =>
       hasTime() && this.#raced.size < pairsMax && this.#dependent.length < rivalsMax * pairsMax;
     while (hasRoom() && this.#queues.some(({ length }) => length > 0))
       for (const queue of this.#queues.toReversed())
         if (hasRoom()) yield* this.#arrangeNext(queue, hasTime);
-    this.#exclude(this.#dependent, 'dependent');
+    this.#exclude(
+      this.#dependent.filter((pair) => pair.every(isWriter)),
+      'dependent',
+    );
     this.#exclude(this.#queues.flat(), 'untried');
   }
 
@@ -94,29 +99,31 @@ export class Neighbors {
     if (await this.#succeeds(early)) return early;
     // The later one may need a request in between, such as its user's login. Then the earlier one must wait.
     const late = createTarget(pair, { at: later.id, moved: earlier.id });
-    if (between.some(({ writes }) => writes.length > 0) && (await this.#succeeds(late)))
-      return late;
+    if (between.some(isWriter) && (await this.#succeeds(late))) return late;
     if (this.#run === runner.runAlone || (await this.#areRepeatable(pair))) return null;
     this.#run = runner.runAlone;
     return this.#arrangePair(pair);
   }
 
   /**
-   * True if the requests work as in the path when they follow each other. In a variant, the first responds
-   * with other ids than those that the second was recorded with.
+   * True if the later request works as in the path, and writes. In a variant, the earlier one responds with
+   * other ids than those that the later one was recorded with. One that has not written is sent by itself.
    */
   async #succeeds(target: Target): Promise<boolean> {
+    const later = target.requests[1] as PathRequest;
+    const requests = isWriter(later) ? target.requests : ([later] as const);
     const variant = { number: 1, delayMs: trialTuning.earlyRetryMs, hasSmallShift: true };
-    const trial = await this.#send(target, { variant });
+    const trial = await this.#send({ ...target, requests }, { variant });
     const { attempts = [], writes = null, beganMs = 0 } = trial ?? {};
-    const isUsual = target.requests.every(({ outcome }, at) => {
+    const isUsual = requests.every((request, at) => {
       const attempt = attempts[at];
-      return attempt?.isSuccess && outcome && formatStatus(attempt) === formatStatus(outcome);
+      const usual = request.outcome;
+      if (!attempt?.isSuccess || usual === null) return false;
+      return !isWriter(request) || formatStatus(attempt) === formatStatus(usual);
     });
     // An UPDATE of a row that does not exist may get the usual status too.
-    return (
-      isUsual && (writes ?? []).some(({ atMs }) => beganMs + atMs >= Number(attempts[1]?.sentMs))
-    );
+    const sentMs = Number(attempts.at(-1)?.sentMs);
+    return isUsual && (writes ?? []).some(({ atMs }) => beganMs + atMs >= sentMs);
   }
 
   /** A restart may have ended the sessions of the recorded requests. They then fail in any place. */
@@ -152,20 +159,23 @@ function listSharedTables({ idle }: Survey, [one, other]: Pair): readonly string
   return idle.catalog.map(({ table }) => table).filter(isShared);
 }
 
-/** Null if a trigger, a view or a function reaches a shared table from a statement that does not name it. */
+/** Null if a statement may reach a shared table that it does not name, as by a view or a cascade. */
 function listNamedTables(survey: Survey, pair: Pair): readonly string[] | null {
   const tables = listSharedTables(survey, pair);
   const hidesTable = (request: PathRequest) =>
     callsCode(survey.idle, request) ||
     tables.some((table) => writes(request, table) && !isNamed(table, request.words));
-  return pair.some(hidesTable) ? null : tables;
+  return pair.every(isWriter) && !pair.some(hidesTable) ? tables : null;
 }
 
-/** A view or a function may read any table. */
-function callsCode({ viewsAndFunctions }: IdleObservations, { words }: PathRequest): boolean {
-  return viewsAndFunctions.some((name) => isNamed(name, words));
+function callsCode({ namesOfCode }: IdleObservations, { words }: PathRequest): boolean {
+  return namesOfCode.some((name) => isNamed(name, words));
 }
 
 function writes(request: PathRequest, table: string): boolean {
   return request.writes.some((write) => write.table === table);
+}
+
+function isWriter({ writes }: PathRequest): boolean {
+  return writes.length > 0;
 }

@@ -8,7 +8,7 @@ import type { Wording } from './wording.ts';
 const describeReasons = (wording: Wording) => ({
   elsewhere: "not in PostgreSQL's log",
   ignored: `in ${wording.ignore}`,
-  repeated: 'further rows, calls or mails, which may come at least once',
+  repeated: `further ones, if ${wording.atLeastOnce} or a fault allows them`,
   unstable: `present in only some runs without faults (is ${wording.settle} too short?)`,
   unfinished: 'background work that ends in only some runs without faults',
   background: 'rows that background work changes',

@@ -171,7 +171,8 @@ export interface IdleObservations {
   /** The shapes of the calls. */
   readonly shapes: readonly string[];
   readonly catalog: readonly CatalogTable[];
-  readonly viewsAndFunctions: readonly string[];
+  /** A statement that names one of these, such as a view, may use any table. */
+  readonly namesOfCode: readonly string[];
   readonly mailServers: readonly string[];
   /** The paths and columns of the outside hosts, as `requests.ignore` names them. */
   readonly outsidePlaces: readonly string[];

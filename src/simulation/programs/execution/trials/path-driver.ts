@@ -298,7 +298,7 @@ export class PathDriver {
       mailServers: [...(run.outsideEffects?.mailServers ?? [])],
       outsidePlaces: [...(run.outsideEffects?.places ?? [])],
       catalog: writeLog.listTables(true),
-      viewsAndFunctions: writeLog.listViewsAndFunctions(),
+      namesOfCode: writeLog.listNamesOfCode(),
     };
   }
 }
