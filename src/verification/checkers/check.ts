@@ -2,7 +2,7 @@
 // workload. Only a history in which operations completed, and that was read as a whole, is valid.
 
 import { groupBy } from '../../foundation/arrays.ts';
-import { coverageOf, observesValue } from './coverage.ts';
+import { coverageOf, readsAfterWrite } from './coverage.ts';
 import { type Evidence, noEvidence, omissionReasons, withNothingChecked } from './evidence.ts';
 import {
   type History,
@@ -138,7 +138,7 @@ function promiseOf(workload: Workload, isolation: string, all: readonly Operatio
 }
 
 const onlyWrites =
-  'nothing was read, so a lost write would not have been noticed; read the keys after writing them';
+  'nothing was read after it was written, so a lost write would go unnoticed; read the keys at the end';
 
 /** Changes the verdict `valid` to `unknown` if too little was checked to support it. */
 function validOnlyWithEvidence(
@@ -156,7 +156,7 @@ function validOnlyWithEvidence(
   if (history.operations.every(({ outcome }) => outcome !== 'ok'))
     return unknownResult(result, 'no operation completed, so there is nothing to check');
   if (coverage.checked === 0) return unknownResult(result, 'no result could be checked');
-  if (workload === 'register' && !history.operations.some(observesValue))
+  if (workload === 'register' && !readsAfterWrite(history.operations))
     return unknownResult(result, onlyWrites);
   if (history.hasNoCalls && isTimed)
     return unknownResult(result, 'the file has no calls (type invoke), only what they returned');

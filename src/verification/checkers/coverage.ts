@@ -5,7 +5,7 @@ import { type Evidence, noEvidence, omissionReasons } from './evidence.ts';
 import type { Operation, OperationHistory } from './history/history.ts';
 import type { Workload } from './models.ts';
 import type { CheckerResult } from './result.ts';
-import { stepsOf } from './store/accesses.ts';
+import { accessesOf, isWrite, valuesFound } from './store/accesses.ts';
 
 /** Returns why the result of the operation is not checked; null if it is. */
 type Omits = (operation: Operation) => string | null;
@@ -32,10 +32,27 @@ export function coverageOf(
   return { ...noEvidence, ...counts, warnings };
 }
 
-export function observesValue(operation: Operation): boolean {
-  const { f, outcome } = operation;
-  if (outcome !== 'ok') return false;
-  return f === 'txn' ? stepsOf(operation).some(([step]) => step === 'r') : !blindWrites.includes(f);
+/**
+ * Returns true if some result shows whether a write has lasted: it comes from a key after an acknowledged
+ * write, or has found a value during a write. If no write was acknowledged, any result is enough.
+ */
+export function readsAfterWrite(operations: readonly Operation[]): boolean {
+  /** For each written key, when its first write was acknowledged. */
+  const acknowledged = new Map<string, number>();
+  let hasRead = false;
+  for (const operation of operations)
+    for (const access of accessesOf(operation)) {
+      const { f, key, outcome, call } = access;
+      const since = acknowledged.get(key);
+      if (outcome === 'ok' && !blindWrites.includes(f)) {
+        hasRead = true;
+        const hasValue = access.output !== null || valuesFound(access).some((v) => v !== null);
+        if (since !== undefined && (since < call || hasValue)) return true;
+      }
+      const end = outcome === 'ok' ? (access.return ?? Infinity) : Infinity;
+      if (isWrite(access)) acknowledged.set(key, Math.min(since ?? Infinity, end));
+    }
+  return hasRead && [...acknowledged.values()].every((end) => end === Infinity);
 }
 
 const blindWrites = ['write', 'delete', 'append'];

@@ -23,7 +23,8 @@ export function checkCounter(operations: readonly Operation[]): CheckerResult {
 
 /**
  * A sum does not show which additions it includes. So one with an unknown outcome can stand in for an
- * acknowledged one that was lost, unless the final reads include them all.
+ * acknowledged one that was lost, unless the final reads include them all. Even that proves nothing if their
+ * signs differ: a lost 5 and an unknown -5 without effect give the same sum as both together.
  */
 function describeHiddenLosses(
   finals: readonly Operation[],
@@ -34,11 +35,13 @@ function describeHiddenLosses(
       ({ f, outcome, call }) => f === 'add' && outcome !== 'fail' && call < (end ?? Infinity),
     );
     const unknown = adds.filter(({ outcome }) => outcome === 'unknown').length;
-    const total = adds.reduce((sum, { input }) => sum + Number(input), 0);
-    if (unknown > 0 && Number(output) !== total)
+    const amounts = adds.map(({ input }) => Number(input));
+    const total = amounts.reduce((sum, each) => sum + each, 0);
+    const canCancel = amounts.some((each) => each < 0) && amounts.some((each) => each > 0);
+    if (unknown > 0 && (canCancel || Number(output) !== total))
       return (
         `${count(unknown, 'addition')} with an unknown outcome can hide a lost one: the read on line ` +
-        `${line} returned ${show(output)} of ${total}; test a set, whose reads show each element`
+        `${line} returned ${show(output)}; a sum does not show which additions it includes, so test a set`
       );
   }
   return false;

@@ -46,6 +46,25 @@ export function mayHaveWritten({ outcome, accesses }: RecordedCall): boolean {
   return (outcome === 'ok' || outcome === 'unknown') && accesses.some(isChange);
 }
 
+const unreadKeysMax = 1000;
+
+/**
+ * Returns the keys whose last write no read has followed, so that its loss would go unnoticed. A read at
+ * level `one` does not count, because it may be stale. `calls` must be in call order.
+ */
+export function unreadKeys(calls: readonly RecordedCall[]): readonly string[] {
+  const writtenAt = new Map<string, number>();
+  for (const each of calls)
+    for (const access of each.accesses) {
+      const last = writtenAt.get(access.key) ?? 0;
+      const isRead = 'read' in access && each.outcome === 'ok' && each.consistency !== 'one';
+      if (isRead && each.call >= last) writtenAt.delete(access.key);
+      if (isChange(access) && mayHaveWritten(each))
+        writtenAt.set(access.key, Math.max(last, each.return ?? each.call));
+    }
+  return [...writtenAt.keys()].slice(-unreadKeysMax);
+}
+
 /** Converts the result of `latestCalls` to operations, with times in microseconds since `startMicros`. */
 export function operationsOf(
   calls: readonly RecordedCall[],

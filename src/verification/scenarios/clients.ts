@@ -7,7 +7,7 @@ import { type RecordedCall, recordedDb } from '../../database/client/recording-c
 import { DsysError, type ErrorCode } from '../../foundation/errors.ts';
 import { checkText } from '../checkers/check.ts';
 import { formatHistory } from '../checkers/history/write-history.ts';
-import { latestCalls, operationsOf } from '../recordings/recorded-calls.ts';
+import { latestCalls, operationsOf, unreadKeys } from '../recordings/recorded-calls.ts';
 import type { StoreUnderTest } from '../system-under-test.ts';
 import type { Bindings } from './bindings.ts';
 import type { Step, StepOf, StepResult } from './scenario.ts';
@@ -54,10 +54,7 @@ export class ScenarioClients {
     if (verb === 'check') return this.#check(isComplete);
     const via = options.via === undefined ? null : await this.#bindings.node(options.via);
     const client = via === null ? this.#system.db : await this.#clientOf(via);
-    const db = recordedDb(client, {
-      client: via ?? '',
-      write: (call) => void this.#calls.push(call),
-    });
+    const db = this.#recorded(client, via ?? '');
     const how = { ...this.#optionsOf(step), ...(via !== null && { via }) };
     const asked = askedOf(step, how);
     try {
@@ -102,8 +99,24 @@ export class ScenarioClients {
     }
   }
 
-  /** Checks the calls so far. Steps never overlap, so their positions serve as their times. */
-  #check(isComplete: boolean): StepResult {
+  #recorded(db: Db, client: string): Db {
+    return recordedDb(db, { client, write: (call) => void this.#calls.push(call) });
+  }
+
+  /** Reads the written keys back, and stops at the first failure, because each may take a whole timeout. */
+  async #readBack(): Promise<void> {
+    const db = this.#recorded(this.#system.db, '');
+    try {
+      for (const key of unreadKeys(latestCalls(this.#calls)))
+        await db.get(key, { consistency: 'quorum' });
+    } catch (cause) {
+      if (!(cause instanceof DsysError)) throw cause;
+    }
+  }
+
+  /** Checks the calls so far. They never overlap, so their positions serve as their times. */
+  async #check(isComplete: boolean): Promise<StepResult> {
+    await this.#readBack();
     const calls = latestCalls(this.#calls).map((each, at) => ({
       ...each,
       call: 2 * at + 1,

@@ -94,7 +94,7 @@ test('check takes a test of a program only if it is newer than the cluster, and 
   expect((await lab.shell('DSYS_CLUSTER=lab dsys check')).code).toBe(4);
   await lab.shell('dsys record on && dsys put a 1 --timeout 60s');
   expect(await dsys('check')).toMatchObject({ code: 2, recording: true, operations: 1 });
-  // The end of a recording that has only writes reads their keys.
+  // The end of a recording reads the written keys back.
   await lab.succeed(['record', 'off']);
   expect(await dsys('check')).toMatchObject({ code: 0, operations: 2 });
 });
@@ -145,10 +145,20 @@ test('a scenario whose split has no link to cut has no verdict', async () => {
   expect(await dsys('play --fresh', path)).toMatchObject({ code: 2, verdict: 'unknown', why });
 });
 
+test('the check of a scenario reads the written keys back', async () => {
+  const path = join(lab.home, 'unread.yaml');
+  const steps =
+    '{ get: a }, { put: a, value: 100, within: 60s }, corrupt: all, check: linearizable';
+  writeFileSync(path, `steps: [${steps}]`);
+  expect(await dsys('play --fresh', path)).toMatchObject({ code: 1 });
+});
+
 describe('cluster.check()', () => {
-  test('reads the keys of a test that has only written', async () => {
+  test('reads back a key that was read only before its last write', async () => {
     await using cluster = await startCluster({ nodes: 1, timeoutMs: 200_000 });
-    await (await cluster.connect()).put('a', '100', patient);
+    const db = await cluster.connect();
+    await db.get('a', patient);
+    await db.put('a', '100', patient);
     await lab.jsonIn(cluster.home, ['corrupt', 'node1']);
     await expect(cluster.check({ simulateMs: 0 })).rejects.toMatchObject({
       details: { verdict: 'invalid' },
@@ -177,7 +187,7 @@ describe('cluster.check()', () => {
     await db.transaction((tx) => Promise.all([tx.incr('n', -1), tx.incr('m', 1)]), patient);
     const { excluded, evidence } = await cluster.check();
     expect(excluded).toEqual([]);
-    expect(evidence).toMatchObject({ operations: 5, answered: 4, checked: 4 });
+    expect(evidence).toMatchObject({ operations: 7, answered: 6, checked: 6 });
     expect(evidence.faults?.effective).toEqual({ lose: 1 });
   });
 
@@ -211,7 +221,7 @@ describe('cluster.check()', () => {
     await db.get('a', patient);
     await lab.jsonIn(cluster.home, ['record', 'off']);
     await db.put('a', '2', patient);
-    expect((await cluster.check()).operations).toBe(2);
+    expect((await cluster.check()).operations).toBe(3);
   });
 
   test('knows what a program has written during a reset', async () => {

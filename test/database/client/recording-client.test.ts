@@ -95,6 +95,7 @@ it('accepts that a value from before the recording is written again', async () =
   await db.get('a');
   await db.put('a', 'y');
   await db.put('a', 'x');
+  await db.get('a');
   expect(verdict().result.verdict).toBe('valid');
 });
 

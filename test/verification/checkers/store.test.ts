@@ -35,7 +35,7 @@ test.each([
   ['its own write', ['w', 'a', '1'], '1'],
   ['its first read', ['r', 'a', null], null],
 ])('a transaction must read %s again', (_, first, value) => {
-  expect(checked([txn(first, ['r', 'a', value])]).verdict).toBe('valid');
+  expect(checked([txn(first, ['r', 'a', value]), read(value)]).verdict).toBe('valid');
   expect(checked([txn(first, ['r', 'a', '2'])]).anomalies).toMatchObject([{ name: 'internal' }]);
 });
 
@@ -69,4 +69,34 @@ test('in a recording, a read at one may return the initial value, but no second 
   expect(verdictOf(write('1'), read('1'), weak('old'))).toBe('valid');
   expect(verdictOf(write('1'), read('1'), weak('old'), weak('other'))).toBe('unknown');
   expect(verdictOf(read('first'), write('1'), read('1'), weak('old'))).toBe('unknown');
+});
+
+test.each([
+  ['before the writes', [read(null), write('1'), write('2')]],
+  ['of another key', [write('1'), { ...read(null), key: 'b' }]],
+  ['in the writing transaction', [txn(['r', 'a', null], ['w', 'a', '1'])]],
+])('a read %s checks no write', (_, operations) => {
+  expect(checked(operations)).toMatchObject({
+    verdict: 'unknown',
+    why: expect.stringMatching(/^nothing was read after it was written/),
+  });
+});
+
+test.each([
+  ['rw-register', 'w', (value: number) => value],
+  ['list-append', 'append', (value: number) => [value]],
+])('%s has no verdict if transactions read only their own writes', (model, f, shown) => {
+  const lines = [1, 2].flatMap((key) => {
+    const steps = [
+      ['r', 3 - key, null],
+      [f, key, 1],
+      ['r', key, shown(1)],
+    ];
+    return ['invoke', 'ok'].map((type) => ({ process: key, type, f: 'txn', value: steps }));
+  });
+  const options = { model, isolation: 'read-committed', budget: stepBudget(1000) };
+  expect(checkText(lines.map((each) => JSON.stringify(each)).join('\n'), options)).toMatchObject({
+    verdict: 'unknown',
+    why: expect.stringContaining('forgets all writes'),
+  });
 });

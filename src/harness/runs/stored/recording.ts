@@ -32,8 +32,8 @@ import type { RunFindings } from '../../../verification/checkers/result.ts';
 import {
   callsSince,
   latestCalls,
-  mayHaveWritten,
   operationsOf,
+  unreadKeys,
 } from '../../../verification/recordings/recorded-calls.ts';
 import { needsLink } from '../../../verification/system-under-test.ts';
 import { createRun, type Run, saveHistory, saveSummary } from './runs.ts';
@@ -83,20 +83,16 @@ export function lastRecordedMs({ paths }: Recorded): number | null {
   return calls?.mtimeMs ?? null;
 }
 
-const keysReadMax = 1000;
-
 /**
- * Reads the written keys if no call has read anything, because writes alone cannot be checked. The reads are
- * recorded like any others, so one that fails only leaves the history without a verdict.
+ * Reads the keys that were not read after their last write, because a write alone cannot be checked. The
+ * reads are recorded like any others, so one that fails only leaves its key unchecked.
  */
 export async function readBackWrites(
   cluster: Cluster,
   calls: readonly RecordedCall[],
 ): Promise<void> {
-  if (calls.some(({ f, outcome }) => f === 'read' && outcome === 'ok')) return;
-  const written = calls.filter(mayHaveWritten).flatMap(({ accesses }) => accesses);
-  if (written.length === 0 || written.some((each) => 'read' in each || 'delta' in each)) return;
-  const keys = [...new Set(written.map(({ key }) => key))].slice(-keysReadMax);
+  const keys = unreadKeys(calls);
+  if (keys.length === 0) return;
   const read = (db: Db) =>
     Promise.allSettled(keys.map((key) => db.get(key, { consistency: 'quorum' })));
   await withConnection(cluster, read).catch((cause) => {

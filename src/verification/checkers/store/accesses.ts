@@ -23,7 +23,7 @@ export function accessesByKey(
   return groupBy(operations.flatMap(accessesOf), ({ key }) => key);
 }
 
-function accessesOf(origin: Operation): readonly Access[] {
+export function accessesOf(origin: Operation): readonly Access[] {
   const access = (key: string, fields: Partial<Operation> = {}): Access => {
     const expiry = Object.hasOwn(origin.expires ?? {}, key) ? origin.expires?.[key] : undefined;
     return { ...origin, ...fields, key, origin, expiry };

@@ -3,6 +3,7 @@
 // forbidden shape.
 
 import type { Operation } from '../history/history.ts';
+import { canonical, isList } from '../history/json.ts';
 import {
   type Anomaly,
   type Budget,
@@ -80,17 +81,23 @@ export function checkTransactions(options: TransactionOptions): CheckerResult {
     );
   if (analysis.graph.dataEdgeCount === 0 && !options.allowIndependent)
     return unknownResult(about, 'no transaction depends on another, so there is nothing to check');
-  const isBlind = !options.allowIndependent && readsNothing(transactions);
+  const isBlind =
+    !options.allowIndependent && !transactions.some((each) => readsOthers(each, options.word));
   return withDoubt(validResult(about), isBlind && noValueRead);
 }
 
 const noValueRead =
-  'no read returned a value, so a store that forgets all writes would pass too; read keys after writing them';
+  'no transaction read what another wrote, so a store that forgets all writes would pass too; ' +
+  'read keys after writing them';
 
-function readsNothing(transactions: readonly Transaction[]): boolean {
-  return transactions.every(({ steps }) =>
-    steps.every(({ kind, text }) => kind === 'write' || text === 'null' || text === '[]'),
-  );
+/** Returns true if the transaction has read a value, or an element of a list, that it did not write. */
+function readsOthers({ steps }: Transaction, word: WriteWord): boolean {
+  const isOwn = (key: string, text: string): boolean =>
+    steps.some((step) => step.kind === 'write' && step.key === key && step.text === text);
+  return steps.some(({ kind, key, value }) => {
+    const values = word === 'append' && isList(value) ? value : [value];
+    return kind === 'read' && values.some((each) => each !== null && !isOwn(key, canonical(each)));
+  });
 }
 
 function anomalyOf({ phenomenon, why, transactions }: Finding): Anomaly {

@@ -197,13 +197,20 @@ describe.each(['counter', 'converging-counter'])('a %s', (model) => {
     check([add(1), add(1, outcome), { f: 'read', output, isFinal: true }], { model });
 
   test('has no verdict if an unknown addition can stand in for a lost one', () => {
-    const why = expect.stringMatching(/^1 addition .* can hide a lost one: .* returned 1 of 2/);
+    const why = expect.stringMatching(/^1 addition .* can hide a lost one: .* returned 1;/);
     expect(resultOf('unknown', 1)).toMatchObject({ verdict: 'unknown', why });
   });
 
   test('is valid if its last read includes every addition that may have taken effect', () => {
     expect(resultOf('unknown', 2).verdict).toBe('valid');
     expect(resultOf('fail', 1).verdict).toBe('valid');
+  });
+
+  test('has no verdict if an unknown addition can cancel a lost one', () => {
+    const verdictAfter = (outcome: Outcome) =>
+      check([add(5), add(-5, outcome), { f: 'read', output: 0, isFinal: true }], { model }).verdict;
+    expect(verdictAfter('unknown')).toBe('unknown');
+    expect(verdictAfter('ok')).toBe('valid');
   });
 
   test('is invalid if no unknown addition explains the loss', () => {
