@@ -126,7 +126,10 @@ describe('the report names', () => {
       'background work changes: log',
       { idle: [entry('tick')], fault: [[...first, entry('error')]] },
     ],
-    ['at least once: orders', { fault: [[...first, order]], options: { atLeastOnce: ['orders'] } }],
+    [
+      'a fault allows them: orders',
+      { fault: [[...first, order]], options: { atLeastOnce: ['orders'] } },
+    ],
     ["PostgreSQL's log: Redis", { afterFault: { exclusions: [redis] } }],
     ['leave behind: log', { repeatedFault: [[500, entry('error')], first] }],
     ["PostgreSQL's log: files", {}],
