@@ -59,6 +59,7 @@ export const neighbors: readonly Entry[] = rows.map(([bug, routes, ending]) => {
     bug,
     path,
     setup: neighborTables,
+    among: ending === 'race-error' ? 'warnings' : 'failures',
     id: `${[path[0], path.at(-1)].sort().join(' + ')}: ${ending}`,
   };
 });
