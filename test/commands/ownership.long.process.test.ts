@@ -1,10 +1,12 @@
 // Tests that commands act only on the processes of their own cluster, and leave none behind.
 
+import { randomUUID } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { processFacts } from '../../src/cluster/processes/processes.ts';
+import { spawnReaper } from '../../src/cluster/processes/child-process.ts';
+import { markVariable, processFacts } from '../../src/cluster/processes/processes.ts';
 import { connect } from '../../src/database/client/connect.ts';
 import { runningPrograms } from '../../src/foundation/running-programs.ts';
 import { eventually, Lab } from './lab.ts';
@@ -70,6 +72,16 @@ test('the command of a killed lock ends, with its children', async () => {
   await eventually(() => textOf('child').endsWith('\n'));
   holder.kill('SIGKILL');
   await eventually(() => processFacts(Number(textOf('child'))).condition === 'gone');
+});
+
+test('a command ends even if its lock is killed before it has learned the pid', async () => {
+  const mark = randomUUID();
+  const reaper = spawnReaper();
+  reaper.watchMark(mark);
+  const command = execa('sleep', ['1000'], { env: { [markVariable]: mark }, reject: false });
+  await reaper.end();
+  command.kill('SIGTERM');
+  expect((await command).signal).toBe('SIGKILL');
 });
 
 test('without a terminal, a hang-up ends neither the lock nor its command', async () => {

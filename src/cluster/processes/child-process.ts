@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { keepOutputTail } from '../../foundation/output-tail.ts';
 import { ownEnvironment, packageRoot } from '../../foundation/package.ts';
 import { clearTimeout, setTimeout, wallMs } from '../../foundation/real-time.ts';
-import { markDescriptor, type PidRecord, processFacts } from './processes.ts';
+import { markDescriptor, markVariable, type PidRecord, processFacts } from './processes.ts';
 
 interface ProgramResult {
   readonly ok: boolean;
@@ -194,6 +194,7 @@ function detach(
 export type ReaperCommand =
   | { readonly directory: string }
   | { readonly tree: PidRecord }
+  | { readonly mark: string }
   | { readonly group: number; readonly runs: boolean };
 
 export interface Reaper {
@@ -203,6 +204,8 @@ export interface Reaper {
   watchGroup(group: number): () => void;
   /** Registers a program, which is killed with all that it has started when the reaper ends. */
   watchTree(pid: number): void;
+  /** Registers the mark of a program that is about to start, in case `watchTree` never follows. */
+  watchMark(mark: string): void;
   /** Makes the reaper clean up and exit, and waits for it. */
   end(): Promise<void>;
   /** Ends the reaper without any cleanup. */
@@ -231,6 +234,7 @@ export function spawnReaper(): Reaper {
       give({ group, runs: true });
       return () => give({ group, runs: false });
     },
+    watchMark: (mark) => give({ mark: `${markVariable}=${mark}` }),
     watchTree(pid) {
       const { startTime } = processFacts(pid);
       if (startTime !== null)

@@ -6,18 +6,20 @@ import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { clusterNames, clusterPaths, nodePaths } from '../../foundation/home/home.ts';
 import { finishSwap, parseScratch } from '../../foundation/home/scratch.ts';
+import { wallMs } from '../../foundation/real-time.ts';
 import { nodeOfCommand, runningPrograms } from '../../foundation/running-programs.ts';
 import { pause } from '../wait-until.ts';
 import type { ReaperCommand } from './child-process.ts';
 import { killProcess } from './node-process.ts';
 import { removeOpenDirectory } from './open-directory.ts';
-import { type PidRecord, readPidRecord, signalIfAlive } from './processes.ts';
+import { type PidRecord, ProcessTable, readPidRecord, signalIfAlive } from './processes.ts';
 import { removeSharedMemory } from './shared-memory.ts';
 
 const pollMs = 20;
 
 const directories: string[] = [];
 const trees: PidRecord[] = [];
+let mark: string | null = null;
 const groups = new Set<number>();
 
 createInterface({ input: process.stdin }).on('line', obey).on('error', end).on('close', end);
@@ -26,13 +28,14 @@ function obey(line: string): void {
   const order = JSON.parse(line) as ReaperCommand;
   if ('directory' in order) directories.push(order.directory);
   else if ('tree' in order) trees.push(order.tree);
+  else if ('mark' in order) mark = order.mark;
   else if (order.runs) groups.add(order.group);
   else groups.delete(order.group);
 }
 
 async function end(): Promise<void> {
   for (const group of groups) signalIfAlive(-group, 'SIGKILL');
-  await Promise.allSettled(trees.map(killProcess));
+  await Promise.allSettled((trees.length > 0 ? trees : findMarked()).map(killProcess));
   for (const directory of directories) {
     const scratch = parseScratch(directory);
     if (scratch !== null) finishSwap(scratch);
@@ -44,6 +47,14 @@ async function end(): Promise<void> {
     }
     rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   }
+}
+
+function findMarked(): readonly PidRecord[] {
+  if (mark === null) return [];
+  const table = new ProcessTable();
+  return [...table.entries.values()]
+    .filter(({ pid }) => table.marksOf(pid).some((each) => each === mark))
+    .map(({ pid, startTime }) => ({ pid, startTime, startedAt: wallMs(), isGroup: true }));
 }
 
 /** Returns the cluster directories in `directory`, which is either a cluster or a DSYS_HOME. */

@@ -1,13 +1,14 @@
 // Runs a program while this process holds a lock. The program and its descendants end when the lock is lost,
 // and when this process ends, even by SIGKILL. A process whose parent has exited is no longer a descendant.
 
+import { randomUUID } from 'node:crypto';
 import { isatty } from 'node:tty';
 import type { Lock } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { findProgram } from '../../foundation/search-path.ts';
 import { waitUntil } from '../wait-until.ts';
 import { spawnReaper, startForeground } from './child-process.ts';
-import { ProcessTree } from './processes.ts';
+import { markVariable, ProcessTree } from './processes.ts';
 
 /** A program that ignores a request to stop gets a stronger one after this time. */
 const stopMs = 5000;
@@ -24,12 +25,16 @@ export async function runWithLock(options: {
   readonly stdoutToStderr: boolean;
 }): Promise<number> {
   const { lock, command, signal, stdoutToStderr } = options;
+  const mark = randomUUID();
   const env = {
+    // Inside a server, that server's mark stays, because `dsys down` finds its daemons by it.
+    [markVariable]: mark,
     ...process.env,
     DSYS_LOCK_NAME: lock.name,
     DSYS_LOCK_TOKEN: String(lock.token),
   };
   const reaper = spawnReaper();
+  reaper.watchMark(mark);
   const program = startForeground({ command: withHangUps(command), env, stdoutToStderr });
   if (program.pid !== null) reaper.watchTree(program.pid);
   const tree = program.pid === null ? null : new ProcessTree(program.pid);
