@@ -95,7 +95,8 @@ describe('a history', () => {
     const at = (ns: number) => 1_700_000_000_000_000_000n + BigInt(ns);
     const staleRead = (call: number) =>
       `{"f":"write","key":"k","value":1,"call":${at(0)},"return":${at(2)},"out":{"ok":true}}\n` +
-      `{"f":"read","key":"k","call":${at(call)},"return":${at(5)},"out":{"ok":true,"value":null}}`;
+      `{"f":"read","key":"k","call":${at(call)},"return":${at(5)},"out":{"ok":true,"value":null}}\n` +
+      `{"f":"read","key":"k","call":${at(6)},"return":${at(7)},"out":{"ok":true,"value":1}}`;
     expect(check(staleRead(1))).toMatchObject({ verdict: 'valid' });
     expect(check(staleRead(3))).toMatchObject({ verdict: 'invalid' });
   });
