@@ -46,7 +46,7 @@ export default class Get extends DsysCommand<typeof Get> {
     if (flags.replicas) return presentReplicas(key, flags);
     const cluster = served?.cluster ?? (await openCluster(flags.name));
     const read = await readKey(key, flags, cluster);
-    const shown = presentRead(key, flags, read);
+    const shown = presentRead(key, flags, read, cluster);
     const { result, durationMs } = read;
     const { value, text, version, via, siblings } = result;
     if (value === null || output.json) return shown;

@@ -58,7 +58,7 @@ async function currentBalance(
 ): Promise<{ readonly nodes: number; readonly balance: Balance }> {
   const ask = async (): Promise<{ nodes: number; balance: Balance } | null> => {
     const { row } = await db.control({ timeoutMs: 2000 });
-    const answers = await db.status({ timeoutMs: 2000 });
+    const answers = await db.nodes({ timeoutMs: 2000 });
     if (!answers.every(({ ok }) => ok)) return null;
     const statuses = answers.flatMap((answer) => (answer.ok ? [answer.answer] : []));
     const names = row.members.map(({ node }) => node as string);

@@ -123,7 +123,7 @@ export async function repeatUntil<Result>(
 export async function controlStatuses({
   db,
 }: SystemUnderTest): Promise<ReadonlyMap<string, GroupStatus>> {
-  const statuses = ((await db?.status({ timeoutMs: 500 })) ?? []).flatMap((answer) => {
+  const statuses = ((await db?.nodes({ timeoutMs: 500 })) ?? []).flatMap((answer) => {
     const control = answer.ok ? answer.answer.groups.find(({ group }) => group === 0) : undefined;
     return control === undefined ? [] : [[answer.node, control] as const];
   });
@@ -139,7 +139,7 @@ export async function leaderOf(system: SystemUnderTest): Promise<string | null> 
 
 export async function respondingNodes(system: SystemUnderTest): Promise<readonly string[]> {
   if (system.db === undefined) return system.ready?.() ?? system.nodes;
-  const answers = await system.db.status({ timeoutMs: 1000 });
+  const answers = await system.db.nodes({ timeoutMs: 1000 });
   return answers.filter(({ ok }) => ok).map(({ node }) => node);
 }
 
@@ -182,6 +182,6 @@ export async function unmetCondition(system: SystemUnderTest, goal: Goal): Promi
 }
 
 async function pendingWrites({ db }: StoreUnderTest): Promise<number> {
-  const answers = await db.status({ timeoutMs: 1000 });
+  const answers = await db.nodes({ timeoutMs: 1000 });
   return answers.reduce((sum, each) => sum + (each.ok ? each.answer.pendingOneWrites : 0), 0);
 }

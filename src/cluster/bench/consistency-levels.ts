@@ -172,7 +172,7 @@ async function injectScheduledFaults(
 
 function conflictsOf(cluster: Cluster): Promise<number> {
   return withConnection(cluster, async (db) => {
-    const answers = await db.status({ timeoutMs: 1000 });
+    const answers = await db.nodes({ timeoutMs: 1000 });
     return Math.max(0, ...answers.map((each) => (each.ok ? each.answer.conflicts : 0)));
   });
 }

@@ -83,16 +83,16 @@ function admit(cluster: Cluster, unmerged: Unmerged, allow: readonly Loss[]): Da
 /** Returns the status of each node that responds, and notes the writes at `one` that the logs may lack. */
 async function askNodes(cluster: Cluster, db: Db, unmerged: Unmerged) {
   const { paths } = cluster;
-  let answers = await db.status({ timeoutMs: 1000 });
+  let answers = await db.nodes({ timeoutMs: 1000 });
   // Such a node may only be busy.
   if (answers.some(({ ok, node }) => !ok && isRunning(paths, node)))
-    answers = await db.status({ timeoutMs: 5000 });
+    answers = await db.nodes({ timeoutMs: 5000 });
   const statuses = answers.flatMap((each) => (each.ok ? [each.answer] : []));
   if (!can(kindOf(cluster), 'writes at one')) return statuses;
   // Once a node has had no unmerged write, the log has all that it acknowledged before this command began.
   let pending = statuses.filter(({ pendingOneWrites }) => pendingOneWrites > 0);
   const ask = async () => {
-    const now = await db.status({ timeoutMs: 1000 });
+    const now = await db.nodes({ timeoutMs: 1000 });
     const merged = now.filter((each) => each.ok && each.answer.pendingOneWrites === 0);
     pending = pending.filter(({ node }) => !merged.some((each) => each.node === node));
     return pending.length === 0 || null;

@@ -62,7 +62,7 @@ export async function advanceTime(
 function isSettled(cluster: Cluster, aheadMs: number, timeoutMs: number): Promise<boolean> {
   return withRunningNodes(cluster, async (db) => {
     const ask = async (): Promise<true | null> => {
-      const answers = await db.status({ timeoutMs: 1000 });
+      const answers = await db.nodes({ timeoutMs: 1000 });
       return unsettledGroups(answers, aheadMs, cluster.file.settings.partitions) === 0 || null;
     };
     return (await waitUntil({ ask, everyMs: 20, timeoutMs })) ?? false;

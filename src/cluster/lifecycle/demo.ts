@@ -8,7 +8,7 @@ import { formatDuration } from '../../foundation/units.ts';
 import type { Cluster } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { killNode } from '../processes/node-process.ts';
-import { probeCluster } from '../status/probe.ts';
+import { surveyCluster } from '../status/probe.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../wait-until.ts';
 import { stopNodes } from './down.ts';
 import { withTemporaryCluster } from './temporary-cluster.ts';
@@ -70,7 +70,7 @@ async function writeAndRead(db: Db, step: Report): Promise<void> {
 }
 
 async function killLeader(cluster: Cluster, db: Db, step: Report): Promise<void> {
-  const { control } = (await probeCluster(cluster, db)).consensus;
+  const { control } = (await surveyCluster(cluster, db)).consensus;
   for (const { name: node, role, term } of control.nodes)
     step('role', `${node} is ${role} in term ${term}`, { node, role, term });
   const { node } = await waitForLeader(cluster, db, null);
@@ -94,7 +94,7 @@ async function waitForLeader(
   dead: string | null,
 ): Promise<{ readonly node: string; readonly term: number }> {
   const ask = async (): Promise<{ node: string; term: number } | null> => {
-    const { leader, term } = (await probeCluster(cluster, db)).consensus.control;
+    const { leader, term } = (await surveyCluster(cluster, db)).consensus.control;
     return leader === null || leader === dead ? null : { node: leader, term };
   };
   const found = await waitUntil({ ask, everyMs: 10, timeoutMs: electionLimitMs });

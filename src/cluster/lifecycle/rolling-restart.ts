@@ -14,7 +14,7 @@ import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
 import { storeManagerOf } from '../nodes/store-nodes.ts';
 import { liveProcess, stopNode } from '../processes/node-process.ts';
-import { probeCluster } from '../status/probe.ts';
+import { probeCluster, surveyCluster } from '../status/probe.ts';
 import { recoverySteps } from '../status/recovery.ts';
 import type { ClusterReport } from '../status/report.ts';
 import {
@@ -83,7 +83,7 @@ export async function restartRolling(
 
 /** Restarts the leader of the control group last, so that leadership moves only once. */
 async function inOrder(cluster: Cluster): Promise<string[]> {
-  const report = await withConnection(cluster, (db) => probeCluster(cluster, db));
+  const report = await withConnection(cluster, (db) => surveyCluster(cluster, db));
   const { leader } = report.consensus.control;
   return [...cluster.nodes].sort((a, b) => Number(a === leader) - Number(b === leader));
 }
@@ -128,14 +128,14 @@ async function waitUntilCaughtUp(options: {
 
 /** Current commit index of each group. */
 async function committed(cluster: Cluster, db: Db): Promise<readonly number[]> {
-  const answers = await db.status({ timeoutMs: statusMs });
+  const answers = await db.nodes({ timeoutMs: statusMs });
   const statuses = answers.flatMap((answer) => (answer.ok ? [answer.answer] : []));
   const groups = cluster.file.settings.partitions + 1;
   return groupViews(statuses, groups).map((view) => view.commitIndex);
 }
 
 async function groupsBehind(db: Db, node: string, goals: readonly number[]): Promise<number> {
-  const answers = await db.status({ timeoutMs: statusMs });
+  const answers = await db.nodes({ timeoutMs: statusMs });
   const own = answers.find((answer) => answer.node === node);
   if (own === undefined || !own.ok) return goals.length;
   return own.answer.groups.filter(({ group, appliedIndex }) => appliedIndex < (goals[group] ?? 0))

@@ -5,16 +5,10 @@ import { majority } from '../../core/model/configuration.ts';
 import type { ControlRow, Member } from '../../core/model/control-row.ts';
 import { planPlacement } from '../../core/placement/planner.ts';
 import type { GroupView } from '../../database/status/group-views.ts';
-import {
-  canReplicate,
-  diskProblem,
-  isDown,
-  isHidden,
-  nextWriter,
-  type ReachabilityFacts,
-} from '../../database/status/reachability.ts';
+import { isDown, type ReachabilityFacts } from '../../database/status/reachability.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { hashText as hash } from '../../foundation/wire/key-hash.ts';
+import { canReplicate, diskProblem, isHidden, nextWriter } from './blocking-faults.ts';
 import type { Need } from './pending-moves.ts';
 
 export interface Blocker {

@@ -71,9 +71,8 @@ export async function waitToBegin(
   context: ChangeContext,
   find: FindPending,
 ): Promise<ClusterState> {
-  const end = await poll(context, find, (seen) =>
-    seen.lastingEffects.length > 0 ? electionsMs : 0,
-  );
+  const graceMs = (seen: Observation) => (seen.lastingEffects.length > 0 ? electionsMs : 0);
+  const end = await poll(context, find, { graceMs, checksGroups: true });
   if (!('pending' in end)) return end;
   assertNotInterrupted(context.limit);
   // If no node responds, this throws the client's error, which has the reason for each node.
@@ -95,7 +94,7 @@ export async function waitToEnd(
   find: FindPending,
 ): Promise<ClusterState> {
   const { limit, again } = context;
-  const end = await poll(context, find, () => restartMs);
+  const end = await poll(context, find, { graceMs: () => restartMs, checksGroups: false });
   if (!('pending' in end)) return end;
   if (end.blockers.length > 0 && !limit.signal?.aborted)
     throw createError('not-ready', end, [
@@ -119,7 +118,7 @@ export async function waitToEnd(
 async function poll(
   { cluster, db, limit }: ChangeContext,
   find: FindPending,
-  graceMs: (seen: Observation) => number,
+  { graceMs, checksGroups }: { graceMs: (seen: Observation) => number; checksGroups: boolean },
 ): Promise<ClusterState | Unfinished> {
   const startedAt = monotonicMs();
   const queryMs = growingTimeout(queryMsMin, limit.timeoutMs);
@@ -129,7 +128,10 @@ async function poll(
   for (;;) {
     const askedAt = monotonicMs();
     // Read cluster.json each time, because other commands may change the members.
-    const seen = await observeCluster(readCluster(cluster.paths), db, queryMs());
+    const seen = await observeCluster(readCluster(cluster.paths), db, {
+      timeoutMs: queryMs(),
+      checksGroups,
+    });
     const now = monotonicMs();
     if (seen.row !== null) {
       const state = { ...seen, row: seen.row };
@@ -185,7 +187,7 @@ export function unavailableGroups(
   node: string,
   isNeeded: (partition: number) => boolean = () => true,
 ): PendingWork | null {
-  const { partitions, control, quorum } = report.consensus;
+  const { partitions, control } = report.consensus;
   const needs = partitions.flatMap(({ id, available }) =>
     available || !isNeeded(id) ? [] : { group: id },
   );
@@ -197,6 +199,6 @@ export function unavailableGroups(
         : `${needs.length} partitions are unavailable, so their replicas cannot be moved`;
     return { text, needs, error };
   }
-  if (control.leader !== null && control.usable.length >= quorum) return null;
+  if (control.available) return null;
   return { text: 'the control group is unavailable, so the members cannot change', needs, error };
 }

@@ -179,12 +179,12 @@ export async function admit(
  * briefly until it has refuted that, so that `dsys status` does not show a healthy new node as suspect.
  */
 export async function waitForRefutation(
-  db: Pick<Db, 'status'>,
+  db: Pick<Db, 'nodes'>,
   name: string,
   limit: WaitLimit,
 ): Promise<void> {
   const ask = async (): Promise<true | null> => {
-    const answers = await db.status({ timeoutMs: statusMs });
+    const answers = await db.nodes({ timeoutMs: statusMs });
     const peers = answers.flatMap((each) => (each.ok ? each.answer.peers : []));
     return !peers.some(({ node, belief }) => node === name && belief === 'suspect') || null;
   };

@@ -9,7 +9,6 @@ import { limits } from '../../core/model/limits.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { healAdvice } from '../../database/faults/diagnosis.ts';
 import { readDiskLoss } from '../../database/faults/lost-disks.ts';
-import { canReplicate, diskProblem } from '../../database/status/reachability.ts';
 import {
   advice,
   type Command,
@@ -41,6 +40,7 @@ import { recordedProcess } from '../processes/processes.ts';
 import { assertRepairable } from '../status/probe.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
 import { findBlockers, otherMembers, predictPlacement } from './blockers.ts';
+import { canReplicate, diskProblem } from './blocking-faults.ts';
 import {
   type ChangeContext,
   type ClusterState,

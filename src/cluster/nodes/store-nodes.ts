@@ -8,7 +8,7 @@ import { hasFaults } from '../faults/faults.ts';
 import { spawnEtcd } from '../processes/etcd-program.ts';
 import { cutPower, liveProcess, spawnNode } from '../processes/node-process.ts';
 import type { PidRecord } from '../processes/processes.ts';
-import { findLeader, reportOfResponses } from '../status/probe.ts';
+import { findLeader, probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
 import type { WaitLimit } from '../wait-until.ts';
 import type {
@@ -61,8 +61,8 @@ abstract class StoreNodes implements NodeManager {
     await this.waitUntilStarted(started, { ...limit, onProgress: progress.begin });
     if (wait === 'listening') return { report: null, isReady: false };
     progress.begin('waiting for leaders');
-    const { answers, isReady } = await waitForLeaders(cluster, { db, started, limit });
-    const report = await reportOfResponses(cluster, db, answers);
+    const isReady = await waitForLeaders(cluster, { db, started, limit });
+    const report = await probeCluster(cluster, db);
     announceLeader(report, progress);
     return { report, isReady };
   }

@@ -87,13 +87,13 @@ function notListening(node: string): string {
 }
 
 /**
- * Resolves to the nodes' statuses when the cluster is ready. Nodes that turn out to have been removed from
+ * Resolves to true when the cluster is ready. Nodes that turn out to have been removed from
  * the cluster are ignored. While faults may prevent readiness, it resolves after a short time in any case.
  */
 export async function waitForLeaders(
   cluster: Cluster,
   options: { readonly db: Db; readonly started: readonly StartedNode[]; readonly limit: WaitLimit },
-): Promise<{ readonly answers: readonly NodeStatus[]; readonly isReady: boolean }> {
+): Promise<boolean> {
   const { db, started, limit } = options;
   const { partitions } = cluster.file.settings;
   const readiness = new Readiness({ nodes: cluster.nodes, partitions });
@@ -102,11 +102,10 @@ export async function waitForLeaders(
   // A node that exited because a fault filled its disk stays down, even if that fault has since expired.
   const hasLostNode = () => started.some((node) => hasExitedForFullDisk(cluster, node));
   const queryMs = growingTimeout(responseMs, (shortLimit ?? limit).timeoutMs);
-  let answers: readonly NodeStatus[] = [];
   let missing: string[] = [];
   const ask = async (): Promise<true | null> => {
     assertAlive(cluster, started);
-    answers = await liveStatuses(cluster, db, queryMs());
+    const answers = await liveStatuses(cluster, db, queryMs());
     missing = readiness.missing(answers, removedAtStart(cluster, started));
     if (hasLostNode() && shortLimit === null) return true;
     // During a severe fault, wait only until every group has a leader.
@@ -114,11 +113,11 @@ export async function waitForLeaders(
   };
   await waitUntil({ ...(shortLimit ?? limit), everyMs: pollMs, ask });
   assertNotInterrupted(limit);
-  if (hasLostNode()) return { answers, isReady: false };
-  if (missing.length === 0) return { answers, isReady: !hasSevereFaults(cluster) };
+  if (hasLostNode()) return false;
+  if (missing.length === 0) return !hasSevereFaults(cluster);
   if (shortLimit === null) throw notReady(limit, missing);
   const haveFaultsEnded = limitDuringFaults(cluster, limit) === null;
-  return haveFaultsEnded ? waitForLeaders(cluster, options) : { answers, isReady: false };
+  return haveFaultsEnded && waitForLeaders(cluster, options);
 }
 
 function hasStarted({ record, tail }: StartedNode): boolean {
@@ -270,7 +269,7 @@ export class Readiness {
 const responseMs = 100;
 
 async function liveStatuses(cluster: Cluster, db: Db, queryMs: number): Promise<NodeStatus[]> {
-  const answers = await db.status({ timeoutMs: queryMs + clientDelayMs(cluster) });
+  const answers = await db.nodes({ timeoutMs: queryMs + clientDelayMs(cluster) });
   return answers.flatMap((answer) => (answer.ok ? [answer.answer] : []));
 }
 

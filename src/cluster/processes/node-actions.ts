@@ -17,7 +17,7 @@ import { bringUp } from '../lifecycle/start.ts';
 import { refuseRemoved, removedNodes, tryToRecoverWrites, type Warn } from '../membership/leave.ts';
 import type { Loss, NodeManager } from '../nodes/node-manager.ts';
 import { upstreamOf } from '../services/layout.ts';
-import { probeCluster } from '../status/probe.ts';
+import { surveyCluster } from '../status/probe.ts';
 import { type WaitLimit, waitUntil } from '../wait-until.ts';
 import { gatewaysOf, resumeGateway } from './gateways.ts';
 import { effectOf, killNode, pauseNode, resumeNode, type SignalName } from './node-process.ts';
@@ -243,7 +243,7 @@ const doubtful: readonly NodeState[] = ['starting', 'suspect', 'unreachable'];
 async function waitUntilTrusted(cluster: Cluster, nodes: readonly string[]): Promise<void> {
   return withRunningNodes(cluster, async (db) => {
     const ask = async (): Promise<true | null> => {
-      const report = await probeCluster(cluster, db);
+      const report = await surveyCluster(cluster, db);
       const doubted = report.nodes.some(
         ({ name, state }) => nodes.includes(name) && doubtful.includes(state),
       );

@@ -7,8 +7,8 @@ import { can } from '../../database/client/capabilities.ts';
 import type { EtcdStatus } from '../../database/etcd/statuses.ts';
 import { readDiskLoss, readRefusal, rescueAdvice } from '../../database/faults/lost-disks.ts';
 import { groupViews } from '../../database/status/group-views.ts';
-import { crowdedNodes } from '../../database/status/health.ts';
-import { isDoubted, isHidden, type NodeState } from '../../database/status/reachability.ts';
+import { crowdedNodes, type GroupCheck } from '../../database/status/health.ts';
+import { isDoubted, type NodeState } from '../../database/status/reachability.ts';
 import { readTextIfAny } from '../../foundation/atomic-files.ts';
 import {
   type Advice,
@@ -26,12 +26,13 @@ import { nodePaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { labelsOf } from '../../foundation/wire/cluster-file.ts';
 import { allClusters, type Cluster, consensusOf, kindOf } from '../cluster.ts';
-import { withRunningNodes } from '../connection.ts';
+import { withConnection } from '../connection.ts';
 import { networkMark } from '../faults/fault-effects.ts';
 import { faultWarnings, warningMark } from '../faults/fault-warnings.ts';
 import { activeFaults, faultReport, faultsIfReadable } from '../faults/faults.ts';
 import { clientDelayMs } from '../faults/start-limits.ts';
 import type { BlockerFacts } from '../membership/blockers.ts';
+import { isHidden } from '../membership/blocking-faults.ts';
 import { isOutdated } from '../membership/pending-moves.ts';
 import { gatewayReports } from '../processes/gateways.ts';
 import { bugOf } from '../processes/known-bugs.ts';
@@ -52,6 +53,7 @@ import { findJoinTime, findSilentMs, isNewcomer } from './member-history.ts';
 import { withDiskLoss } from './recovery.ts';
 import {
   type ClusterReport,
+  type ClusterSurvey,
   type CrashReport,
   clusterReport,
   type NodeReport,
@@ -60,38 +62,49 @@ import {
   totalBytes,
 } from './report.ts';
 
-/** The timeout of the first query. An idle node responds within a few milliseconds. */
-const firstTryMs = 150;
-/** The timeout of a second attempt, for running nodes that were slow to respond on a busy machine. */
-const retryMs = 1500;
+/** An idle node responds within a few milliseconds, but one on a busy machine may need much longer. */
+const queryMs = 1500;
 const crashLines = 5;
 const refusals: readonly string[] = ['unauthorized', 'protocol-mismatch'];
 
 /** Probes the cluster over a connection that is opened just for this. */
 export function probeStore(cluster: Cluster): Promise<ClusterReport> {
-  return withRunningNodes(cluster, (db) => probeCluster(cluster, db));
+  return withConnection(cluster, (db) => probeCluster(cluster, db));
 }
 
+/** Asks the nodes, and checks the health with real requests. */
 export async function probeCluster(cluster: Cluster, db: Db): Promise<ClusterReport> {
-  return reportFrom(cluster, await askCluster(cluster, db, firstTryMs, retryMs));
+  return reportFrom(cluster, await checkCluster(cluster, db));
+}
+
+/** For a timeline, which also needs the statuses. Without `checksHealth`, the report has no health. */
+export async function probeWithStatuses(cluster: Cluster, db: Db, checksHealth: boolean) {
+  const responses = await (checksHealth ? checkCluster : askCluster)(cluster, db);
+  return { report: reportFrom(cluster, responses), answers: [...responses.answers.values()] };
+}
+
+/** Only asks the nodes, which is quick even if the cluster is unavailable. */
+export async function surveyCluster(cluster: Cluster, db: Db): Promise<ClusterSurvey> {
+  return reportFrom(cluster, await askCluster(cluster, db));
 }
 
 export interface Observation extends BlockerFacts {
-  readonly report: ClusterReport;
+  readonly report: ClusterSurvey;
   /** The index of the control group's log at which `row` was read. */
   readonly index: number;
 }
 
-/** Returns the report, and what is needed to follow moves. `slowMs` is the timeout for slow nodes. */
+/**
+ * Returns the report, and what is needed to follow moves. With `checksGroups`, a group counts as available
+ * only if it has served a request.
+ */
 export async function observeCluster(
   cluster: Cluster,
   db: Db,
-  slowMs: number,
+  { timeoutMs, checksGroups }: { readonly timeoutMs: number; readonly checksGroups: boolean },
 ): Promise<Observation> {
-  // If every node can respond, a short first attempt would only make busy nodes do the work twice.
-  const canAllRespond = silentNodes(cluster, new Map()).length === cluster.nodes.length;
-  const firstMs = canAllRespond ? slowMs : firstTryMs;
-  const responses = await askCluster(cluster, db, firstMs, slowMs);
+  const ask = checksGroups ? checkCluster : askCluster;
+  const responses = await ask(cluster, db, timeoutMs + clientDelayMs(cluster));
   const { answers, control } = responses;
   const report = reportFrom(cluster, responses);
   const groups = [report.consensus.control, ...report.consensus.partitions];
@@ -112,28 +125,32 @@ interface Responses {
   readonly answers: ReadonlyMap<string, NodeStatus>;
   readonly crowded?: readonly string[];
   readonly control: ControlState | null;
+  readonly checks?: readonly GroupCheck[];
 }
 
+async function checkCluster(cluster: Cluster, db: Db, timeoutMs?: number): Promise<Responses> {
+  const status = await db.status({ except: downNodes(cluster), ...(timeoutMs && { timeoutMs }) });
+  return { ...collectAnswers(status), control: status.control, checks: status.checks };
+}
+
+/** Does not wait for the nodes that a fault hides from clients. */
 async function askCluster(
   cluster: Cluster,
   db: Db,
-  firstMs: number,
-  slowMs: number,
+  timeoutMs = queryMs + clientDelayMs(cluster),
 ): Promise<Responses> {
-  const delayMs = clientDelayMs(cluster);
-  const ask = (ms: number) =>
-    Promise.all([askNodes(cluster, db, ms + delayMs), askControl(cluster, db, ms + delayMs)]);
-  const [{ answers, crowded = [] }, control] = await ask(firstMs);
-  if (firstMs === slowMs) return { answers, crowded, control };
-  if (silentNodes(cluster, answers).length === 0 && (control !== null || answers.size === 0))
-    return { answers, control };
-  // Ask for the control group's state again too, because the only quick node may be one that is cut off.
-  const [later, laterControl] = await ask(slowMs);
-  return {
-    ...later,
-    answers: new Map([...answers, ...later.answers]),
-    control: laterControl ?? control,
-  };
+  const effects = faultsIfReadable(cluster).map(({ effect }) => effect);
+  const hidden = cluster.nodes.filter((name) => isHidden(effects, name));
+  const options = { timeoutMs, except: [...downNodes(cluster), ...hidden] };
+  const [responses, control] = await Promise.all([
+    db.nodes(options),
+    db.control(options).catch(ignoreFailure),
+  ]);
+  return { ...collectAnswers(responses), control };
+}
+
+function downNodes(cluster: Cluster): string[] {
+  return cluster.nodes.filter((name) => processState(cluster, name).condition !== 'running');
 }
 
 /**
@@ -148,7 +165,7 @@ function currentRow({ file }: Cluster, control: ControlState | null): ControlRow
 /** Refuses a change of the members that could never finish. `change` completes "cannot". */
 export async function assertRepairable(cluster: Cluster, change: string): Promise<void> {
   if (readDiskLoss(cluster.paths, cluster.file) === null) return;
-  const { diskLoss } = await probeStore(cluster);
+  const { diskLoss } = await withConnection(cluster, (db) => surveyCluster(cluster, db));
   if (!diskLoss?.needsRescue) return;
   throw new DsysError({
     code: 'unavailable',
@@ -158,46 +175,13 @@ export async function assertRepairable(cluster: Cluster, change: string): Promis
   });
 }
 
-/** Returns the running nodes that did not respond, but may if they get more time. */
-function silentNodes(cluster: Cluster, answers: ReadonlyMap<string, NodeStatus>): string[] {
-  const effects = faultsIfReadable(cluster).map(({ effect }) => effect);
-  return cluster.nodes.filter(
-    (name) =>
-      !answers.has(name) &&
-      !isHidden(effects, name) &&
-      processState(cluster, name).condition === 'running',
-  );
-}
-
-/**
- * Builds the report from statuses that are already known; asks only the control group. `slowMs` is the
- * timeout of a second attempt.
- */
-export async function reportOfResponses(
-  cluster: Cluster,
-  db: Db,
-  answers: readonly NodeStatus[],
-  slowMs?: number,
-): Promise<ClusterReport> {
-  const byName = new Map(answers.map((status) => [status.node as string, status]));
-  let control = await askControl(cluster, db, firstTryMs);
-  if (slowMs !== undefined && answers.length > 0) control ??= await askControl(cluster, db, slowMs);
-  return reportFrom(cluster, { answers: byName, control });
-}
-
 /** Builds the report for nodes that have no status. `ready` are those that count as up. */
 export function reportOfProcesses(cluster: Cluster, ready: readonly string[]): ClusterReport {
   return reportFrom(cluster, { answers: new Map(), control: null }, ready);
 }
 
 /** If every running node refuses this client, the refusal is thrown. */
-async function askNodes(
-  cluster: Cluster,
-  db: Db,
-  timeoutMs: number,
-): Promise<Omit<Responses, 'control'>> {
-  if (!hasRunningNodes(cluster)) return { answers: new Map() };
-  const answers = await db.status({ timeoutMs });
+function collectAnswers(answers: readonly NodeAnswer<NodeStatus>[]): Omit<Responses, 'control'> {
   if (!answers.some((answer) => answer.ok)) assertNotRefused(answers);
   // Use the name in the response, because an etcd address may lead to a different server, as behind a load
   // balancer.
@@ -206,20 +190,6 @@ async function askNodes(
     answers: new Map(statuses.map((each) => [each.node, each])),
     crowded: crowdedNodes(answers),
   };
-}
-
-/** Reads the state of the control group. Returns null if no node responds. */
-async function askControl(
-  cluster: Cluster,
-  db: Db,
-  timeoutMs: number,
-): Promise<ControlState | null> {
-  if (!hasRunningNodes(cluster)) return null;
-  return db.control({ timeoutMs }).catch(ignoreFailure);
-}
-
-function hasRunningNodes(cluster: Cluster): boolean {
-  return cluster.nodes.some((name) => processState(cluster, name).condition === 'running');
 }
 
 function assertNotRefused(answers: readonly NodeAnswer<NodeStatus>[]): void {
@@ -234,7 +204,7 @@ function assertNotRefused(answers: readonly NodeAnswer<NodeStatus>[]): void {
  */
 function reportFrom(
   cluster: Cluster,
-  { answers: answered, crowded, control }: Responses,
+  { answers: answered, crowded, control, checks }: Responses,
   ready: readonly string[] = [],
 ): ClusterReport {
   const running = [...answered].filter(
@@ -287,6 +257,7 @@ function reportFrom(
     effects,
     lostDisks: diskLoss?.lost,
     crowded,
+    checks,
     ...gatewayReports(cluster.paths),
   });
   return withDiskLoss(report, diskLoss, [...answers.values()]);
@@ -492,6 +463,6 @@ export function clusterList(selected: string | null): ListedCluster[] {
 }
 
 export async function findLeader(cluster: Cluster): Promise<string | null> {
-  const report = await probeStore(cluster);
+  const report = await withConnection(cluster, (db) => surveyCluster(cluster, db));
   return report.consensus.control.leader;
 }

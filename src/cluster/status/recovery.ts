@@ -16,10 +16,10 @@ import {
 import { groupViews } from '../../database/status/group-views.ts';
 import { type Advice, advice, dsys } from '../../foundation/errors.ts';
 import { protocols, protocolTitles } from '../processes/sidecar.ts';
-import type { ClusterReport, NodeReport } from './report.ts';
+import type { ClusterReport, ClusterSurvey, NodeReport } from './report.ts';
 
 /** Returns the steps, or none for a healthy cluster. A crash that a restart cannot fix has its own hint. */
-export function recoverySteps(report: ClusterReport): readonly Advice[] {
+export function recoverySteps(report: ClusterSurvey): readonly Advice[] {
   const { cluster, faults, membership, diskLoss } = report;
   if (diskLoss?.needsRescue)
     return [report.data.unavailable > 0 ? rescueAdvice(diskLoss) : lastSnapshotAdvice(diskLoss)];
@@ -79,7 +79,7 @@ export function withDiskLoss(
 }
 
 /** No step is needed if all nodes are down, because `dsys up` starts the gateways too. */
-function gatewaySteps(report: ClusterReport): readonly Advice[] {
+function gatewaySteps(report: ClusterSurvey): readonly Advice[] {
   if (report.nodes.every(({ pid }) => pid === null)) return [];
   return protocols.flatMap((protocol) => {
     const { state, pid } = report[protocol] ?? {};
@@ -101,7 +101,7 @@ export function removedAdvice(node: string): Advice {
  * Returns the node's state for deciding whether to suggest `dsys resume` or `dsys start`. If neither would
  * help, the node is reported as `running`, so that neither is suggested.
  */
-function processStateOf(node: NodeReport, { membership, diskLoss }: ClusterReport): ProcessState {
+function processStateOf(node: NodeReport, { membership, diskLoss }: ClusterSurvey): ProcessState {
   const { name, state, crash, upstream } = node;
   if (membership.removed.includes(name)) return 'removed';
   if (state === 'paused') return state;
@@ -110,7 +110,7 @@ function processStateOf(node: NodeReport, { membership, diskLoss }: ClusterRepor
   return state === 'stopped' || state === 'killed' || mayStartAgain ? 'stopped' : 'running';
 }
 
-function stepsWhileAllRun(report: ClusterReport, name: string | undefined): readonly Advice[] {
+function stepsWhileAllRun(report: ClusterSurvey, name: string | undefined): readonly Advice[] {
   const { nodes, data, membership, cluster } = report;
   const silent = nodes.filter(({ state, pid }) => state === 'unreachable' && pid !== null);
   if (silent.length > 0) {

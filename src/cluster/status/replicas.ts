@@ -7,7 +7,7 @@ import type { NodeState } from '../../database/status/reachability.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
-import { probeCluster } from './probe.ts';
+import { surveyCluster } from './probe.ts';
 
 export type ReplicaReport = { readonly node: string; readonly state: NodeState } & (
   | ({ readonly responded: true } & ReplicaState)
@@ -43,7 +43,7 @@ async function askReplicas(
 ): Promise<ReplicasReport> {
   const [first, { nodes, consensus }] = await Promise.all([
     db.replicas(key),
-    probeCluster(cluster, db),
+    surveyCluster(cluster, db),
   ]);
   const isLate = ({ node, ok }: Answer): boolean =>
     !ok && nodes.some(({ name, state }) => name === node && isRunning(state));

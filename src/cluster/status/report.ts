@@ -14,7 +14,12 @@ import type {
 import type { LockInfo } from '../../database/client/api.ts';
 import type { DiskLoss } from '../../database/faults/lost-disks.ts';
 import { type GroupView, reached } from '../../database/status/group-views.ts';
-import { assessHealth, type GroupHealth, type HealthReport } from '../../database/status/health.ts';
+import {
+  assessHealth,
+  type GroupHealth,
+  type HealthFacts,
+  type HealthReport,
+} from '../../database/status/health.ts';
 import {
   cutOffFrom,
   type NodeState,
@@ -242,17 +247,16 @@ interface MembershipChanges {
   readonly removed: readonly string[];
 }
 
-interface ReportInput extends ReachabilityFacts {
+/** A report from the nodes' statuses alone. It has no health, because no request was sent. */
+export type ClusterSurvey = Omit<ClusterReport, keyof HealthReport>;
+
+interface ReportInput extends Omit<HealthFacts, 'partitions'> {
   readonly cluster: Omit<ClusterReport['cluster'], 'epoch'>;
   readonly nodes: readonly NodeReport[];
-  readonly crowded?: readonly string[] | undefined;
-  /** State of the control group, if a node reported it. */
-  readonly control?: ControlRow | null;
   /** Has the node begun a join that is not known to have finished? Default: any node may have. */
   readonly isNewcomer?: (node: string) => boolean;
   readonly locks?: readonly LockInfo[];
   readonly faults?: readonly FaultReport[];
-  readonly lostDisks?: readonly string[] | undefined;
   readonly aheadMs?: number;
   readonly faultsProblem?: string | null;
   readonly warnings?: readonly FaultWarning[];
@@ -264,13 +268,10 @@ export function clusterReport(input: ReportInput): ClusterReport {
   const { nodes, answers, control: row = null, algorithm = 'raft', effects = [] } = input;
   const cluster = withSettings(input.cluster, row);
   const names = nodes.map((node) => node.name);
-  const staying = cluster.nodes - (row?.departures.length ?? 0);
   const corrupt = effects.flatMap((effect) => (effect.kind === 'corrupt' ? effect.how : []));
   const { groups, ...health } = assessHealth({
     ...input,
     partitions: cluster.partitions,
-    placement: row?.placement,
-    replicas: Math.max(1, Math.min(cluster.replicationFactor, staying)),
     warning: warningFor({ consensus: algorithm, nodes: cluster.nodes, corrupt }),
   });
   const [control, ...partitions] = groups;

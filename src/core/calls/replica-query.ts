@@ -4,6 +4,7 @@
 import type { KeyRow } from '../model/applied-state.ts';
 import type { Command } from '../model/command.ts';
 import type { Entry } from '../model/configuration.ts';
+import { isHealthCheck } from '../model/health-check.ts';
 import { logIndex } from '../model/ids.ts';
 import type { ReplicaQuery, TentativeWrite } from '../model/operation.ts';
 import {
@@ -79,6 +80,7 @@ function entryOf({ index, term, payload }: Entry, asked: string): LoggedEntry<Ex
 }
 
 function contentOf(command: Command, asked: string): Content {
+  if (isHealthCheck(command)) return { ...empty, what: 'health check' };
   const what = command.kind;
   switch (command.kind) {
     case 'write':

@@ -8,7 +8,13 @@ import type { ExpiryRow, SessionResult } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
 import { commandSize } from '../model/command.ts';
 import type { Supports } from '../model/control-row.ts';
-import { type LogIndex, type NodeId, type Version, zeroTimestamp } from '../model/ids.ts';
+import {
+  type LogIndex,
+  type NodeId,
+  type Tick,
+  type Version,
+  zeroTimestamp,
+} from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
 import type { Result, SessionRef, WriteOperation } from '../model/operation.ts';
 import type { Fence } from '../model/transaction.ts';
@@ -329,7 +335,7 @@ export class AllReplicas {
    */
   start(committed: Committed): void {
     committed.replica.raft.broadcastCommit();
-    this.#check(committed);
+    this.#check(committed, this.#calls.now);
   }
 
   /** Checks the waiting calls again. Call it after an acknowledgement, and when a connection has changed. */
@@ -339,7 +345,7 @@ export class AllReplicas {
     this.#calls.wake(replica, 'proofs', undefined);
   }
 
-  #check(committed: Committed): void {
+  #check(committed: Committed, announcedAt: Tick): void {
     const { call, replica, written, result } = committed;
     const { isLeader } = replica.raft;
     const missing = this.#missing(committed);
@@ -355,13 +361,24 @@ export class AllReplicas {
         replica.raft.isLeader
           ? this.#giveUp(committed, this.#missing(committed))
           : this.#calls.onFollowing(replica, event);
-      this.#calls.wait(call, {
-        for: event,
-        replica,
-        next: () => this.#check(committed),
-        atDeadline,
-      });
+      const next = () =>
+        this.#isReportLost(committed, announcedAt)
+          ? this.start(committed)
+          : this.#check(committed, announcedAt);
+      this.#calls.wait(call, { for: event, replica, next, atDeadline });
     }
+  }
+
+  /**
+   * A follower reports what it has applied in its responses to heartbeats. If only those get lost, the leader
+   * announces the commit again, because the response to an append has that index too.
+   */
+  #isReportLost({ replica, index }: Committed, announcedAt: Tick): boolean {
+    if (this.#calls.now - announcedAt < limits.electionTicksMax) return false;
+    const isHeard = (node: NodeId) => this.#liveness.silentTicks(node) < limits.electionTicksMin;
+    return replica.raft
+      .progressOf()
+      .some((each) => each.matchIndex >= index && each.appliedIndex < index && isHeard(each.node));
   }
 
   /**

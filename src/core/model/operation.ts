@@ -243,8 +243,9 @@ export interface SessionRef {
 }
 
 /**
- * The web UI numbers its own reads from here, and nodes leave them out of their events and metrics. A field
- * in the request would not work with older PBFT nodes, which drop it and then reject the signature.
+ * Health checks and the web UI's own reads are numbered from here, and nodes leave them out of their events
+ * and metrics. A field in the request would not work with older PBFT nodes, which drop it and then reject
+ * the signature.
  */
 export const uncountedIdMin = 2 ** 52;
 

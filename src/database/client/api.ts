@@ -8,7 +8,7 @@ import type { Consistency, Records, TentativeWrite, Topology } from '../../core/
 import type { ReplicaState } from '../../core/model/replica-view.ts';
 import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
 import type { DsysError } from '../../foundation/errors.ts';
-import type { HealthReport } from '../status/health.ts';
+import type { GroupCheck, HealthReport } from '../status/health.ts';
 
 export interface KeyPair {
   /** Both keys are encoded in Z85 and have 40 characters. */
@@ -316,9 +316,23 @@ export type NodeAnswer<What> =
   | { readonly node: string; readonly ok: false; readonly error: DsysError };
 
 export interface QueryOptions {
-  /** Default 250. */
+  /** Default 250. For `status`, it is 2000 and applies to each of its requests. */
   readonly timeoutMs?: number;
 }
+
+export interface AllNodesOptions extends QueryOptions {
+  /** Nodes that are known to be down, so that the query does not wait for them. */
+  readonly except?: readonly string[];
+}
+
+/** The responses of the nodes, with the health of the cluster and what it is based on. */
+export type StatusResult = NodeAnswer<NodeStatus>[] &
+  HealthReport & {
+    /** By group, beginning with the control group. */
+    readonly checks: readonly GroupCheck[];
+    /** Null if no node has reported it. */
+    readonly control: ControlState | null;
+  };
 
 export interface ReplicasOptions extends QueryOptions {
   /** Return only the first 64 bytes of the present value. Other values are always truncated. */
@@ -392,18 +406,23 @@ export interface Db extends AsyncDisposable {
   watch(options?: WatchOptions): Changes;
   /** The latest conflicts between writes, oldest first within each partition. */
   conflicts(options?: ConflictOptions): Promise<Conflict[]>;
-  /** Asks every node for its status. The array also has the property `health`, as in `dsys status`. */
-  status(options?: QueryOptions): Promise<NodeAnswer<NodeStatus>[] & HealthReport>;
+  /**
+   * Asks every node for its status, and finds out the `health` as `dsys status` does: with a write and reads
+   * that change no key.
+   */
+  status(options?: AllNodesOptions): Promise<StatusResult>;
+  /** Asks every node for its status, and sends nothing else. */
+  nodes(options?: AllNodesOptions): Promise<NodeAnswer<NodeStatus>[]>;
   /** State hashes of every replica of every node. */
-  hashes(options?: QueryOptions): Promise<NodeAnswer<readonly ReplicaHash[]>[]>;
+  hashes(options?: AllNodesOptions): Promise<NodeAnswer<readonly ReplicaHash[]>[]>;
   /** Returns each node's local state of the key, or null for a node that has no replica of it. */
   replicas(key: string, options?: ReplicasOptions): Promise<NodeAnswer<ReplicaState | null>[]>;
   /** What every node has recorded about itself since this time on the machine's monotonic clock. */
-  records(since: number, options?: QueryOptions): Promise<NodeAnswer<Records>[]>;
+  records(since: number, options?: AllNodesOptions): Promise<NodeAnswer<Records>[]>;
   /** Returns the members and the replicas of each partition, as one node knows them. */
   topology(options?: QueryOptions): Promise<Topology>;
   /** Members, settings and placement, from the node that has applied the most. */
-  control(options?: QueryOptions): Promise<ControlState>;
+  control(options?: AllNodesOptions): Promise<ControlState>;
   /**
    * The next three change the cluster. They resolve to the log index at which the control group has
    * committed the change; moving data takes longer (see `control` and `status`). Repeating one is

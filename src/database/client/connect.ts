@@ -22,9 +22,10 @@ export type { ReplicaState } from '../../core/model/replica-view.ts';
 export type { GroupStatus, NodeStatus, PeerStatus, ReplicaHash } from '../../core/model/status.ts';
 export type { ErrorCode, FailureOutcome } from '../../foundation/errors.ts';
 export { DsysError } from '../../foundation/errors.ts';
-export type { Health, HealthReport } from '../status/health.ts';
+export type { GroupCheck, Health, HealthReport } from '../status/health.ts';
 export type {
   AdministerOptions,
+  AllNodesOptions,
   BatchOperation,
   BatchResult,
   Change,
@@ -57,6 +58,7 @@ export type {
   ReadResult,
   ReplicasOptions,
   ScanOptions,
+  StatusResult,
   Transaction,
   TransactionDeleteOptions,
   TransactionOptions,

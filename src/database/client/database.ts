@@ -26,15 +26,11 @@ import type {
 import { excerptBytes, type ReplicaState } from '../../core/model/replica-view.ts';
 import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
 import { DsysError, ignoreFailure } from '../../foundation/errors.ts';
-import {
-  assessHealth,
-  crowdedNodes,
-  type HealthFacts,
-  type HealthReport,
-} from '../status/health.ts';
-import { isHidden } from '../status/reachability.ts';
+import { checkGroups } from '../status/group-checks.ts';
+import { assessHealth, crowdedNodes, type HealthFacts } from '../status/health.ts';
 import type {
   AdministerOptions,
+  AllNodesOptions,
   BatchOperation,
   BatchResult,
   Changes,
@@ -60,6 +56,7 @@ import type {
   ReadResult,
   ReplicasOptions,
   ScanOptions,
+  StatusResult,
   Transaction,
   TransactionOptions,
   Value,
@@ -268,63 +265,40 @@ export class Database implements Db {
     return found.flat().filter((conflict) => key === undefined || conflict.key === key);
   }
 
-  async status(options: QueryOptions = {}): Promise<NodeAnswer<NodeStatus>[] & HealthReport> {
-    const responses = await this.#askAll(
+  async status(given: AllNodesOptions = {}): Promise<StatusResult> {
+    const timeoutMs = checkTimeout(given, writeMs);
+    const options = { ...given, timeoutMs };
+    const [first, control] = await Promise.all([
+      this.nodes(options),
+      this.control(options).catch(ignoreFailure),
+    ]);
+    const known = { ...this.#options.readFacts(), control: control?.row ?? null };
+    const facts = toHealthFacts(first, known, options);
+    const checks = await checkGroups({ requests: this.#requests, facts, timeoutMs });
+    // If the requests have met a problem, the nodes may have noticed it meanwhile and elected other leaders.
+    const silent = facts.nodes.filter(({ state }) => state !== 'up').map(({ name }) => name);
+    const isSettled = checks.every(({ isEverywhere, isSlow }) => isEverywhere && !isSlow);
+    const later = isSettled ? [] : await this.nodes({ timeoutMs, except: silent });
+    const responses = first.map((each) => later.find(({ node }) => node === each.node) ?? each);
+    const { health, healthReason } = assessHealth({
+      ...toHealthFacts(responses, known, options),
+      checks,
+    });
+    // The properties are not enumerable, so that the result still equals a plain array of the responses.
+    for (const [name, value] of Object.entries({ health, healthReason, checks, control }))
+      Object.defineProperty(responses, name, { value });
+    return responses as StatusResult;
+  }
+
+  nodes(options: AllNodesOptions = {}): Promise<NodeAnswer<NodeStatus>[]> {
+    return this.#askAll(
       { kind: 'status' },
       options,
       (result) => expectKind(result, 'status').status,
     );
-    const { health, healthReason } = assessHealth(await this.#healthFacts(responses, options));
-    // The default timeout is too short to tell a slow cluster from one that is unavailable.
-    if (
-      health === 'unavailable' &&
-      options.timeoutMs === undefined &&
-      responses.some(({ ok }) => !ok)
-    )
-      return this.status({ timeoutMs: writeMs });
-    // The properties are not enumerable, so that the result still equals a plain array of the responses.
-    const properties = { health: { value: health }, healthReason: { value: healthReason } };
-    return Object.defineProperties(responses, properties) as typeof responses & HealthReport;
   }
 
-  async #healthFacts(
-    responses: readonly NodeAnswer<NodeStatus>[],
-    options: QueryOptions,
-  ): Promise<HealthFacts> {
-    const known = this.#options.readFacts();
-    const answers = responses.flatMap((each) => (each.ok ? each.answer : []));
-    const nodes = responses.map(
-      ({ node, ok }) => ({ name: node, state: ok ? 'up' : 'unreachable' }) as const,
-    );
-    const ids = answers.flatMap(({ groups }) => groups.map(({ group }) => group));
-    const facts = {
-      partitions: Math.max(1, ...new Set(ids)),
-      ...known,
-      nodes,
-      answers,
-      crowded: crowdedNodes(responses),
-    };
-    const via = responses.find(
-      (each) => each.ok && (!known.isEtcd || each.answer.groups[0]?.leader),
-    );
-    const knowsEnough =
-      known.partitions !== undefined &&
-      !nodes.some(({ name }) => isHidden(known.effects ?? [], name));
-    if (!via || answers.length === nodes.length || knowsEnough) return facts;
-    // The nodes that did not respond may hold further partitions. With etcd, they may be part of a quorum,
-    // which this query proves because it needs one.
-    const call = queryCall({ kind: 'control' }, nodeId(via.node), checkTimeout(options, queryMs));
-    const result = await this.#engine.submit(call).catch(ignoreFailure);
-    if (result?.kind !== 'control') return facts;
-    return {
-      ...facts,
-      placement: result.row.placement,
-      partitions: result.row.settings.partitions,
-      hasQuorum: known.isEtcd === true,
-    };
-  }
-
-  hashes(options: QueryOptions = {}): Promise<NodeAnswer<readonly ReplicaHash[]>[]> {
+  hashes(options: AllNodesOptions = {}): Promise<NodeAnswer<readonly ReplicaHash[]>[]> {
     return this.#askAll(
       { kind: 'hashes' },
       options,
@@ -346,7 +320,7 @@ export class Database implements Db {
     });
   }
 
-  records(since: number, options: QueryOptions = {}): Promise<NodeAnswer<Records>[]> {
+  records(since: number, options: AllNodesOptions = {}): Promise<NodeAnswer<Records>[]> {
     return this.#askAll(
       { kind: 'records', since },
       options,
@@ -358,7 +332,7 @@ export class Database implements Db {
     return this.#requests.topology(options, readMs);
   }
 
-  async control(options: QueryOptions = {}): Promise<ControlState> {
+  async control(options: AllNodesOptions = {}): Promise<ControlState> {
     const answers = await this.#askAll({ kind: 'control' }, options, (result) =>
       expectKind(result, 'control'),
     );
@@ -478,7 +452,7 @@ export class Database implements Db {
    */
   async #askAll<What>(
     query: NodeQuery,
-    options: QueryOptions,
+    options: AllNodesOptions,
     answerOf: (result: Success) => What,
   ): Promise<NodeAnswer<What>[]> {
     const { nowMs } = this.#requests.platform;
@@ -495,10 +469,31 @@ export class Database implements Db {
         throw error;
       }
     };
-    const asked = new Map(engine.nodes.map((node) => [node, ask(node)]));
-    await engine.refreshNodes(Math.max(1, end - nowMs()));
-    return Promise.all(engine.nodes.map((node) => asked.get(node) ?? ask(node)));
+    const wanted = () => engine.nodes.filter((node) => !options.except?.includes(node));
+    const asked = new Map(wanted().map((node) => [node, ask(node)]));
+    if (asked.size > 0) await engine.refreshNodes(Math.max(1, end - nowMs()));
+    return Promise.all(wanted().map((node) => asked.get(node) ?? ask(node)));
   }
+}
+
+function toHealthFacts(
+  responses: readonly NodeAnswer<NodeStatus>[],
+  known: Partial<HealthFacts>,
+  { except = [] }: AllNodesOptions,
+): HealthFacts {
+  const nodes = [
+    ...responses.map(({ node, ok }) => ({ name: node, state: ok ? 'up' : 'unreachable' }) as const),
+    ...except.map((name) => ({ name, state: 'stopped' }) as const),
+  ];
+  return {
+    partitions: known.control?.settings.partitions ?? 1,
+    ...known,
+    nodes,
+    answers: responses.flatMap((each) => (each.ok ? each.answer : [])),
+    crowded: crowdedNodes(responses),
+    // The state of etcd comes from a read that needs a quorum.
+    hasQuorum: known.isEtcd === true && known.control !== null,
+  };
 }
 
 /** The optional fields of a read result, which most keys do not have. */

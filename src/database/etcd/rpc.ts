@@ -210,6 +210,7 @@ export interface StatusResponse {
   raftIndex: bigint;
   raftTerm: bigint;
   raftAppliedIndex: bigint;
+  errors: string[];
 }
 
 export interface HashKVRequest {
@@ -2544,7 +2545,7 @@ export const StatusRequest: MessageFns<StatusRequest> = {
 };
 
 function createBaseStatusResponse(): StatusResponse {
-  return { header: undefined, version: "", leader: 0n, raftIndex: 0n, raftTerm: 0n, raftAppliedIndex: 0n };
+  return { header: undefined, version: "", leader: 0n, raftIndex: 0n, raftTerm: 0n, raftAppliedIndex: 0n, errors: [] };
 }
 
 export const StatusResponse: MessageFns<StatusResponse> = {
@@ -2578,6 +2579,9 @@ export const StatusResponse: MessageFns<StatusResponse> = {
         throw new globalThis.Error("value provided for field message.raftAppliedIndex of type uint64 too large");
       }
       writer.uint32(56).uint64(message.raftAppliedIndex);
+    }
+    for (const v of message.errors) {
+      writer.uint32(66).string(v!);
     }
     return writer;
   },
@@ -2643,6 +2647,14 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             message.raftAppliedIndex = reader.uint64() as bigint;
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.errors.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2670,6 +2682,7 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     message.raftAppliedIndex = (object.raftAppliedIndex !== undefined && object.raftAppliedIndex !== null)
       ? BigInt(object.raftAppliedIndex)
       : 0n;
+    message.errors = object.errors?.map((e) => e) || [];
     return message;
   },
 };

@@ -58,6 +58,8 @@ interface View {
   readonly group: Omit<GroupStatus, 'group' | 'keys'>;
   /** True if this user may only list the members. The group then has no leader and no indexes. */
   readonly isPartial: boolean;
+  /** A server has exceeded its quota. etcd then refuses all puts until the alarm is disarmed. */
+  readonly isFull: boolean;
 }
 
 export class Statuses {
@@ -111,7 +113,7 @@ export class Statuses {
   }
 
   async #status(call: EtcdCall): Promise<EtcdStatus> {
-    const [{ node, group, isPartial }, counted] = await Promise.all([
+    const [{ node, group, isPartial, isFull }, counted] = await Promise.all([
       this.#view(call),
       this.#countKeys(call).catch(withoutPermission(null)),
     ]);
@@ -131,6 +133,7 @@ export class Statuses {
       localHealth: 0,
       transactions: [],
       counters: {},
+      ...(isFull && { isFull }),
     };
   }
 
@@ -157,6 +160,7 @@ export class Statuses {
     return {
       node,
       isPartial: status === null,
+      isFull: response.errors.some((alarm) => alarm.includes('NOSPACE')),
       members: members.map((each) => memberOf(each, names.get(each.ID) ?? via)),
       group: {
         role: leader === node ? 'leader' : follows,

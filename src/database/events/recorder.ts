@@ -6,6 +6,7 @@ import type { MembershipMessage } from '../../core/membership/contract.ts';
 import type { GroupMessage, PeerMessage } from '../../core/messages.ts';
 import type { Command } from '../../core/model/command.ts';
 import type { Entry } from '../../core/model/configuration.ts';
+import { isHealthCheck } from '../../core/model/health-check.ts';
 import {
   type GroupId,
   groupId,
@@ -78,6 +79,8 @@ export class Recorder {
   readonly #terms = new Map<GroupId, number>();
   /** The last batch of a PBFT cluster whose requests were recorded. */
   #batch = '';
+  /** The groups and indexes of the latest health checks, which would otherwise fill the records. */
+  #checks: readonly string[] = [];
   #skippedAt = 0;
 
   constructor(options: RecorderOptions) {
@@ -159,9 +162,18 @@ export class Recorder {
     if (!this.#quota.isBusy) this.#touch(message);
     if (isRoutine(message)) return;
     const { node, now, emit } = this.#options;
-    if (this.#quota.admits('group' in message ? message.group : from))
-      emit({ t: now(), kind: 'message', node, from, ...factsOfMessage(message) });
     if (message.kind === 'pbft') this.#onBatch(now(), message.message);
+    if (!this.#quota.admits('group' in message ? message.group : from)) return;
+    const facts = factsOfMessage(message);
+    if (!this.#isCheck(facts)) emit({ t: now(), kind: 'message', node, from, ...facts });
+  }
+
+  #noteCheck(group: GroupId, index: number): void {
+    this.#checks = [...this.#checks.slice(1 - checksMax), `${group} ${index}`];
+  }
+
+  #isCheck({ group, index }: Pick<MessageFacts, 'group' | 'index'>): boolean {
+    return this.#checks.includes(`${group} ${index}`);
   }
 
   #onSend(t: number, message: PeerMessage): void {
@@ -176,9 +188,12 @@ export class Recorder {
     const name = `${term} ${index}`;
     if (name === this.#batch) return;
     this.#batch = name;
+    const { batch } = message;
+    if (batch.length > 0 && batch.every(({ operation }) => isHealthCheck(operation)))
+      this.#noteCheck(pbftOrder, index);
     const { node, emit } = this.#options;
     const place = { t, kind: 'entry', node, group: pbftOrder, index, term } as const;
-    for (const request of message.batch) {
+    for (const request of batch) {
       if (request.id < uncountedIdMin && this.#quota.admits(request.session?.clientId ?? name))
         emit({ ...place, ...factsOfRequest(request) });
     }
@@ -199,8 +214,9 @@ export class Recorder {
       const { index, term } = entry;
       const isFirst = term > (this.#terms.get(group) ?? 0);
       if (isFirst) this.#terms.set(group, term);
-      if (!this.#quota.admits(group) && !isFirst) continue;
-      emit({ t, kind: 'entry', node, group, index, term, ...factsOfEntry(entry) });
+      if (isCheckEntry(entry)) this.#noteCheck(group, index);
+      else if (this.#quota.admits(group) || isFirst)
+        emit({ t, kind: 'entry', node, group, index, term, ...factsOfEntry(entry) });
     }
   }
 
@@ -215,7 +231,8 @@ export class Recorder {
     if (leader !== null && leader !== before.leader) this.leaderChanges += 1;
     if (role !== before.role || leader !== before.leader || term !== before.term)
       emit({ t, kind: 'role', node, group, role, term, leader });
-    if (applied > before.applied && this.#quota.admits(group))
+    const isCheck = applied === before.applied + 1 && this.#isCheck({ group, index: applied });
+    if (applied > before.applied && !isCheck && this.#quota.admits(group))
       emit({ t, kind: 'applied', node, group, index: applied });
     if (conflicts > before.conflicts && before !== unknown)
       emit({ t, kind: 'conflict', node, group, index: applied });
@@ -239,6 +256,7 @@ export class Recorder {
 }
 
 const skippedPeriodMs = 1000;
+const checksMax = 16;
 /**
  * A PBFT cluster has a single log, which is shown as partition 1. Its primary is also shown as the control
  * group's leader.
@@ -289,7 +307,7 @@ export function isRoutine(message: PeerMessage): boolean {
       return isProbe(message.message);
     case 'group': {
       const { message: inner } = message;
-      if (inner.kind === 'append') return inner.entries.length === 0;
+      if (inner.kind === 'append') return inner.entries.every(isCheckEntry);
       return inner.kind === 'heartbeat' || inner.kind === 'heartbeat-ack';
     }
     case 'pbft':
@@ -326,6 +344,10 @@ function factsOfPbft(message: PbftMessage): MessageFacts {
     term: 'view' in statement ? statement.view : null,
     index: 'sequence' in statement ? statement.sequence : null,
   };
+}
+
+function isCheckEntry({ payload }: Entry): boolean {
+  return payload.kind === 'command' && isHealthCheck(payload.command);
 }
 
 function isProbe({ kind }: MembershipMessage): boolean {

@@ -1,8 +1,9 @@
 // Decides whether the data of a cluster is healthy, degraded or unavailable, and says why. `dsys status`,
-// `dsys top`, the web UI and `db.status()` all show this result. It follows from the nodes' statuses and the
-// active faults, without a test request.
+// `dsys top`, the web UI and `db.status()` all show this result. It follows from what the nodes report and
+// from what happened to real requests (group-checks.ts). The active faults only name the cause of a problem.
 
-import { liarsMax, quorumOf } from '../../core/model/configuration.ts';
+import { quorumOf } from '../../core/model/configuration.ts';
+import type { ControlRow } from '../../core/model/control-row.ts';
 import { byNumber } from '../../core/model/ids.ts';
 import type { DsysError } from '../../foundation/errors.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
@@ -10,23 +11,16 @@ import { count } from '../../foundation/phrases.ts';
 import { type GroupView, groupViews } from './group-views.ts';
 import {
   areCut,
-  canConfirmReads,
-  canEnterView,
   cutOffFrom,
-  diskProblem,
-  getsRequests,
   isDown,
-  isHidden,
-  isNetworkTooSlow,
   type ReachabilityFacts,
   usableVoters,
   withSilentLeader,
-  worksUnseen,
 } from './reachability.ts';
 
 /**
  * `unavailable`: some partition cannot be written or read at `quorum`. `degraded`: all of them can, but a
- * node, a replica or the control group does not work.
+ * node, a replica or the control group does not work, or requests are close to their timeout.
  */
 export type Health = 'healthy' | 'degraded' | 'unavailable';
 
@@ -36,13 +30,27 @@ export interface HealthReport {
   readonly healthReason: string;
 }
 
+/** What happened to the requests that were sent to a group. */
+export interface GroupCheck {
+  readonly canWrite: boolean;
+  readonly canRead: boolean;
+  /** They took more than half of the timeout. A write that arrives during another one waits for both. */
+  readonly isSlow: boolean;
+  /** Every voter has applied the write. */
+  readonly isEverywhere: boolean;
+  /** The voters that respond to queries, but are known not to have applied the write in time. */
+  readonly lagging: readonly string[];
+}
+
 export interface HealthFacts extends ReachabilityFacts {
   /** 0 for a user's servers, about whose data nothing is known. */
   readonly partitions: number;
-  /** How many replicas a partition should have. Default: as many as it has voters. */
-  readonly replicas?: number;
-  /** The nodes that should hold each group. */
-  readonly placement?: readonly (readonly string[])[] | undefined;
+  /** The state of the control group, if a node reported it. */
+  readonly control?: ControlRow | null;
+  /** By group. Without them, a group counts as available if it has a leader and a quorum. */
+  readonly checks?: readonly GroupCheck[] | undefined;
+  /** The active faults. */
+  readonly effects?: readonly LiveEffect[];
   /** The nodes that could not start again. One that still runs goes on with its open files. */
   readonly lostDisks?: readonly string[] | undefined;
   /** The nodes that refused to be asked, because they accept no more clients. */
@@ -58,6 +66,7 @@ export interface GroupHealth extends GroupView {
   readonly copies: readonly string[];
   readonly isAvailable: boolean;
   readonly isUnderReplicated: boolean;
+  readonly check: GroupCheck | undefined;
 }
 
 /** A replica that is more than this many log entries behind does not count as a copy. */
@@ -65,16 +74,10 @@ const behindMax = 1000;
 
 /** `groups` begins with the control group. */
 export function assessHealth(facts: HealthFacts): HealthReport & { groups: GroupHealth[] } {
-  const groups = groupViews(facts.answers, facts.partitions + 1).map((view, id) => {
-    const group = assessGroup(withSilentLeader(view, facts), facts);
-    if (view.reports.size > 0) return group;
-    return { ...group, isAvailable: worksUnseen(facts.placement?.[id] ?? [], facts) };
-  });
+  const groups = groupViews(facts.answers, facts.partitions + 1).map((view, id) =>
+    assessGroup(withSilentLeader(view, facts), facts.checks?.[id], facts),
+  );
   const causes = describeNodes(facts, groups);
-  if (facts.algorithm !== 'pbft' && facts.effects?.some(dropsHeartbeats))
-    causes.push('heartbeats are dropped');
-  // Late messages keep refuting the suspicion of a slow node, so the nodes' beliefs show it only at times.
-  if (facts.partitions > 0 && isNetworkTooSlow(facts)) causes.push('the network is too slow');
   const report =
     facts.partitions === 0 ? assessServers(facts, causes) : assessData(facts, groups, causes);
   return { ...report, groups };
@@ -89,51 +92,25 @@ export function crowdedNodes(
     .map(({ node }) => node);
 }
 
-/** Reads fail at a leader whose heartbeats are dropped, until another node takes over. */
-function dropsHeartbeats(effect: LiveEffect): boolean {
-  return effect.kind === 'drop' && ['heartbeat', 'heartbeat-ack'].includes(effect.message);
-}
-
-function assessGroup(view: GroupView, facts: HealthFacts): GroupHealth {
-  const { algorithm = 'raft', hasQuorum = false, replicas = view.voters.length } = facts;
-  const usable = usableVoters(view, facts);
+function assessGroup(
+  view: GroupView,
+  check: GroupCheck | undefined,
+  facts: HealthFacts,
+): GroupHealth {
+  const { algorithm = 'raft', hasQuorum = false, control } = facts;
+  const usable = usableVoters(view, facts).filter((voter) => !check?.lagging.includes(voter));
   const copies = usable.filter((node) => {
     const report = view.reports.get(node);
     return report !== undefined && report.lastIndex + behindMax >= view.commitIndex;
   });
   const isLed =
     view.leader !== null && (hasQuorum || usable.length >= quorumOf(algorithm, view.voters.length));
-  const isAvailable =
-    algorithm === 'pbft'
-      ? hasMatchingReplies(view, facts) && hasPrimary(view, facts)
-      : isLed && canConfirmReads(view, facts) && getsRequests(view, facts);
-  return { ...view, usable, copies, isAvailable, isUnderReplicated: copies.length < replicas };
-}
-
-/** A PBFT client trusts only a result that more nodes send than may lie. */
-function hasMatchingReplies(
-  { reports, voters }: GroupView,
-  { effects = [] }: HealthFacts,
-): boolean {
-  const { length: liars } = [...reports.keys()].filter((node) =>
-    effects.some(
-      (each) => each.kind === 'corrupt' && each.how === 'wrong-value' && each.node === node,
-    ),
-  );
-  return Math.max(liars, reports.size - liars) > liarsMax(voters.length);
-}
-
-/** Idle PBFT backups keep a primary that has failed. If they form a quorum, the next request replaces it. */
-function hasPrimary(view: GroupView, facts: HealthFacts): boolean {
-  const roleOf = (node: string) => view.reports.get(node)?.role;
-  const follows = (leader: string, node: string): boolean =>
-    (leader === view.leader && roleOf(node) !== 'candidate') || canEnterView(facts, leader, node);
-  return view.voters
-    .filter((voter) => voter === view.leader || roleOf(voter) === 'follower')
-    .map((leader) =>
-      usableVoters({ ...view, leader }, facts).filter((node) => follows(leader, node)),
-    )
-    .some(({ length }) => length >= quorumOf('pbft', view.voters.length));
+  const isAvailable = check === undefined ? isLed : check.canWrite && check.canRead;
+  const staying = facts.nodes.length - (control?.departures.length ?? 0);
+  const wanted = Math.min(control?.settings.replicationFactor ?? view.voters.length, staying);
+  const isUnderReplicated =
+    copies.length < Math.max(1, wanted) || (isAvailable && check?.isEverywhere === false);
+  return { ...view, usable, copies, isAvailable, isUnderReplicated, check };
 }
 
 function assessData(
@@ -147,15 +124,10 @@ function assessData(
       : `${length} of ${partitions.length} partitions`;
   const unavailable = partitions.filter(({ isAvailable }) => !isAvailable);
   if (unavailable.length > 0) {
-    const what = unavailable.every((group) => mayServeReads(group, facts)) ? 'writes to ' : '';
-    const leader = facts.algorithm === 'pbft' ? 'primary' : 'leader';
-    const dropped = new Set(
-      facts.effects?.flatMap((each) =>
-        each.kind === 'drop' && !dropsHeartbeats(each) ? each.message : [],
-      ),
-    );
-    const drops = dropped.size === 0 ? [] : [`${[...dropped].join(' and ')} messages are dropped`];
-    const why = [...causes, ...drops].join(', ') || `no ${leader} has a quorum`;
+    const checks = unavailable.map(({ check }) => check);
+    const onlyReads = checks.every((check) => check?.canWrite) ? 'reads of ' : '';
+    const what = checks.every((check) => check?.canRead) ? 'writes to ' : onlyReads;
+    const why = causes.join(', ') || withFaults('requests fail', 'and', facts);
     return { health: 'unavailable', healthReason: `${what}${share(unavailable)}; ${why}` };
   }
   if (facts.answers.some(({ isFull }) => isFull))
@@ -164,33 +136,24 @@ function assessData(
   const lacking = partitions.filter(({ isUnderReplicated }) => isUnderReplicated);
   if (causes.length === 0 && lacking.length > 0)
     problems.push(`too few replicas of ${share(lacking)}`);
+  if (partitions.some(({ check }) => check?.isSlow)) problems.push('requests are slow');
   if (!control?.isAvailable) problems.push('locks and changes of members fail');
   if (problems.length === 0)
-    return { health: 'healthy', healthReason: withFaults('all data is available', facts) };
+    return { health: 'healthy', healthReason: withFaults('all data is available', 'but', facts) };
   const healthReason = [...problems, facts.warning ?? 'all data is available'].join(', ');
   return { health: 'degraded', healthReason };
 }
 
-/** A Raft leader confirms a read with heartbeats, for which no replica has to store an entry. */
-function mayServeReads(group: GroupView, facts: HealthFacts): boolean {
-  if (facts.algorithm === 'pbft') return false;
-  const effects = (facts.effects ?? []).filter(
-    ({ kind }) => kind !== 'disk-full' && kind !== 'disk-slow',
-  );
-  return assessGroup(group, { ...facts, effects }).isAvailable;
-}
-
 function assessServers(facts: HealthFacts, causes: readonly string[]): HealthReport {
   if (causes.length === 0)
-    return { health: 'healthy', healthReason: withFaults('all nodes are up', facts) };
+    return { health: 'healthy', healthReason: withFaults('all nodes are up', 'but', facts) };
   const isAnyUp = facts.nodes.some(({ state }) => state === 'up');
   return { health: isAnyUp ? 'degraded' : 'unavailable', healthReason: causes.join(', ') };
 }
 
-/** A fault such as a slow network leaves every replica usable, but requests can still time out. */
-function withFaults(text: string, { effects = [] }: HealthFacts): string {
+function withFaults(text: string, word: 'and' | 'but', { effects = [] }: HealthFacts): string {
   if (effects.length === 0) return text;
-  return `${text}, but ${count(effects.length, 'fault is', 'faults are')} active`;
+  return `${text}, ${word} ${count(effects.length, 'fault is', 'faults are')} active`;
 }
 
 /** For example `node3 is down` and `4 nodes are cut off`. A node is named only for its first problem. */
@@ -201,7 +164,10 @@ function describeNodes(facts: HealthFacts, groups: readonly GroupHealth[]): stri
   const byProblem = new Map<string, string[]>();
   for (const node of facts.nodes.toSorted((a, b) => byNumber(a.name, b.name))) {
     const problem =
-      ownProblem(node, facts) ?? (cutOff.has(node.name) ? 'cut off' : replicaProblem(node, led));
+      ownProblem(node, facts) ??
+      (cutOff.has(node.name) ? 'cut off' : null) ??
+      diskProblem(node, groups, facts) ??
+      replicaProblem(node, led);
     if (problem !== null) byProblem.set(problem, [...(byProblem.get(problem) ?? []), node.name]);
   }
   return [...byProblem].map(([problem, names]) => {
@@ -218,13 +184,22 @@ function ownProblem({ name, state }: Node, facts: HealthFacts): string | null {
   if (isDown(state)) return state === 'paused' ? state : 'down';
   if (effects.some((each) => each.kind === 'corrupt' && each.node === name)) return 'corrupt';
   if (facts.crowded?.includes(name)) return 'at the limit of open files';
-  if (facts.answers.some(({ node, isFull }) => node === name && isFull)) return 'out of memory';
-  if (state === 'unreachable' || isHidden(effects, name)) return 'unreachable';
-  if (state === 'starting') return state;
-  if (lostDisks.includes(name)) return 'running without a disk';
-  const disk = diskProblem(effects, name);
-  if (disk === null) return null;
-  return disk === 'full' ? 'out of disk space' : 'stalled on disk writes';
+  if (facts.answers.some(({ node, isFull }) => node === name && isFull))
+    return facts.isEtcd ? 'out of space' : 'out of memory';
+  if (state === 'unreachable' || state === 'starting') return state;
+  return lostDisks.includes(name) ? 'running without a disk' : null;
+}
+
+/** Names a fault of the node's disk, but only if a write has failed on this node or in its group. */
+function diskProblem({ name }: Node, groups: readonly GroupHealth[], facts: HealthFacts) {
+  const hasFailed = groups.some(
+    ({ voters, check }) =>
+      voters.includes(name) && (check?.canWrite === false || check?.lagging.includes(name)),
+  );
+  const has = (kind: LiveEffect['kind']) =>
+    facts.effects?.some((each) => each.kind === kind && 'node' in each && each.node === name);
+  if (hasFailed && has('disk-full')) return 'out of disk space';
+  return hasFailed && has('disk-slow') ? 'stalled on disk writes' : null;
 }
 
 /**
@@ -232,20 +207,20 @@ function ownProblem({ name, state }: Node, facts: HealthFacts): string | null {
  * it may be the one that is cut off, or there may be none.
  */
 function findCutOff(facts: HealthFacts, [control]: readonly GroupHealth[]): Set<string> {
-  const { effects = [], nodes, partitions } = facts;
+  const { effects = [], checks = [], nodes, partitions } = facts;
   const running = nodes.filter((node) => ownProblem(node, facts) === null).map(({ name }) => name);
+  // Nodes notice a cut link only after a second, and etcd and a user's servers never report one.
+  const isMissed = partitions === 0 || checks.some(({ isEverywhere }) => !isEverywhere);
   const separated = running
     .sort((a, b) => Number(b === control?.leader) - Number(a === control?.leader))
-    .map((one) =>
-      partitions === 0
-        ? running.filter((other) => areCut(effects, one, other))
-        : cutOffFrom(one, facts),
-    );
+    .map((one) => {
+      const cut = running.filter((other) => isMissed && areCut(effects, one, other));
+      return [...new Set([...cutOffFrom(one, facts), ...cut])];
+    });
   return new Set(separated.sort((a, b) => a.length - b.length)[0]);
 }
 
-function replicaProblem({ name, state }: Node, groups: readonly GroupHealth[]): string | null {
-  if (state === 'suspect') return state;
+function replicaProblem({ name }: Node, groups: readonly GroupHealth[]): string | null {
   const own = groups.filter(({ voters }) => voters.includes(name));
   if (own.some(({ usable }) => !usable.includes(name))) return 'unable to replicate';
   return own.some(({ copies }) => !copies.includes(name)) ? 'behind' : null;

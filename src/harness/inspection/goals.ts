@@ -66,7 +66,10 @@ export async function waitForGoal(
   const queryMs = growingTimeout(queryMsMin, timeoutMs);
   return withConnection(cluster, (db) =>
     wait(async (now) => {
-      const seen = await observeCluster(now, db, queryMs());
+      const seen = await observeCluster(now, db, {
+        timeoutMs: queryMs(),
+        checksGroups: goal === 'leader',
+      });
       if (goal === 'leader') return missingLeaders(seen);
       if (goal === 'all-up') return nodesNotUp(seen.report.nodes);
       return divergence(seen, mayLeaveOut ? absentNodes(now, seen) : [], () =>

@@ -9,12 +9,13 @@ import { parseEvent } from '../../cluster/events.ts';
 import { isRunning } from '../../cluster/processes/node-process.ts';
 import { Tail, wholeLine } from '../../cluster/processes/tail.ts';
 import { ClusterEvents, conditionOf, serverRoles } from '../../cluster/status/cluster-events.ts';
-import { reportOfResponses } from '../../cluster/status/probe.ts';
+import { probeWithStatuses } from '../../cluster/status/probe.ts';
 import { recoverySteps } from '../../cluster/status/recovery.ts';
 import type { ClusterReport } from '../../cluster/status/report.ts';
 import { pause } from '../../cluster/wait-until.ts';
+import type { Records } from '../../core/model/operation.ts';
 import type { NodeStatus } from '../../core/model/status.ts';
-import type { Db, NodeAnswer, QueryOptions } from '../../database/client/api.ts';
+import type { Db, NodeAnswer } from '../../database/client/api.ts';
 import { type NodeRecord, rounded } from '../../database/events/node-events.ts';
 import { monotonicMs } from '../../database/node/clock.ts';
 import { isMissing } from '../../foundation/atomic-files.ts';
@@ -30,8 +31,8 @@ import { PlacementTracker } from './placement-tracker.ts';
 import { readStatus } from './status.ts';
 
 const roundMs = 250;
-/** The status is fetched only once in this many rounds, because it is large and changes rarely. */
-const roundsPerStatus = 4;
+/** Unless a node or a fault changes, the status is fetched once in this many rounds, because it is costly. */
+const roundsPerStatus = 8;
 const silentMsMax = 5000;
 /** The timeout of a second attempt, for running nodes that were slow to respond on a busy machine. */
 const retryMs = 1500;
@@ -41,6 +42,13 @@ interface FollowOptions {
   readonly isPaced?: boolean;
   /** Samples what the replicas hold. Without a sampler, the timeline does not show their contents. */
   readonly sampler?: ReplicaSampler;
+  /** Default true. The check takes seconds if the cluster is unavailable. */
+  readonly checksHealth?: boolean;
+}
+
+interface Probed {
+  readonly report: ClusterReport;
+  readonly answers: readonly NodeStatus[];
 }
 
 /**
@@ -50,11 +58,11 @@ interface FollowOptions {
 export async function* followTimeline(
   cluster: Cluster,
   signal: AbortSignal,
-  { isPaced = false, sampler }: FollowOptions = {},
+  { isPaced = false, ...options }: FollowOptions = {},
 ): AsyncGenerator<readonly TimelineEvent[], void> {
   const db = await connectIfStore(cluster);
   try {
-    const follower = new Follower(cluster, db, sampler);
+    const follower = new Follower(cluster, db, options);
     while (!signal.aborted) {
       const events = await follower.next();
       if (events === null) {
@@ -71,7 +79,9 @@ export async function* followTimeline(
 
 /** Returns the events that the nodes still have in memory, and the cluster's event history. */
 export async function pastEventsOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
-  for await (const events of followTimeline(cluster, new AbortController().signal)) return events;
+  const { signal } = new AbortController();
+  for await (const events of followTimeline(cluster, signal, { checksHealth: false }))
+    return events;
   throw new DsysError({
     code: 'cluster-not-found',
     message: `cluster ${cluster.paths.name} was removed`,
@@ -82,7 +92,7 @@ export async function pastEventsOf(cluster: Cluster): Promise<readonly TimelineE
 /** Returns the past events, plus what the replicas of the most recently used keys hold now. */
 export async function pastWithReplicasOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
   await using db = await connectIfStore(cluster);
-  const events = await new Follower(cluster, db, new ReplicaSampler()).catchUp();
+  const events = await new Follower(cluster, db, { sampler: new ReplicaSampler() }).catchUp();
   // Add an event at the current time, so that the page's timeline extends to now. Otherwise it would end at
   // the last change, and a fault that has ended would look as if it were still active.
   return [...events, { t: timelineMs(), kind: 'note', node: null, text: 'This page was written' }];
@@ -108,7 +118,7 @@ export class TimelineCollector {
   /** Starts collecting. Past events are reduced to the state that they led to. */
   async begin(cluster: Cluster): Promise<void> {
     this.#db = await connectIfStore(cluster);
-    this.#follower = new Follower(cluster, this.#db, new ReplicaSampler());
+    this.#follower = new Follower(cluster, this.#db, { sampler: new ReplicaSampler() });
     const now = clusterStateAt((await this.#follower.next()) ?? [], Number.POSITIVE_INFINITY);
     now.t = timelineMs();
     this.events.push(...initialEvents(now));
@@ -160,9 +170,14 @@ class Follower {
   #differences: ReadonlySet<string> = new Set();
   #lastAt = Number.NEGATIVE_INFINITY;
   #round = 0;
+  #statusRound = 0;
+  /** Rounds go on during a probe, because it takes seconds if requests fail. */
+  #probe: { readonly result: Promise<Probed>; hasEnded: boolean } | null = null;
+  readonly #checksHealth: boolean;
 
-  constructor(cluster: Cluster, db: Db | null, sampler?: ReplicaSampler) {
+  constructor(cluster: Cluster, db: Db | null, { sampler, checksHealth = true }: FollowOptions) {
     this.#sampler = sampler;
+    this.#checksHealth = checksHealth;
     this.#cluster = cluster;
     this.#db = db;
     const { paths, nodes } = cluster;
@@ -178,13 +193,13 @@ class Follower {
   /** Runs one round and returns the new events, or null if the cluster was removed. */
   async next(): Promise<readonly TimelineEvent[] | null> {
     const isFirst = this.#round === 0;
-    const needsStatus = this.#round % roundsPerStatus === 0;
+    const needsStatus = this.#probe === null && this.#round >= this.#statusRound;
     this.#round += 1;
     if (needsStatus && !this.#readAgain()) return null;
     // Sample the replicas before fetching the nodes' events. The events then reach past the time of the
     // samples, so both can be merged in time order.
     const samples = await this.#sampleReplicas();
-    const [records, statuses] = await this.#ask(needsStatus);
+    const records = await this.#askForRecords(needsStatus);
     const passages = [...this.#passages.newLines()].flatMap((line) => parseEvents(wholeLine(line)));
     const happened = [
       ...this.#recordsIn(records),
@@ -196,7 +211,14 @@ class Follower {
       .sort((a, b) => a.t - b.t);
     const opening = isFirst ? [this.#openingAt(happened[0]?.t ?? timelineMs())] : [];
     const events = [...opening, ...happened].filter((event) => this.#isNews(event));
-    if (statuses !== null) events.push(...(await this.#corrections(statuses, isFirst)));
+    // What a probe has seen before a node or a fault changed says nothing about the present.
+    if (events.some(({ kind }) => kind === 'condition' || kind === 'fault')) {
+      this.#probe = null;
+      this.#statusRound = 0;
+    }
+    if (needsStatus) this.#startProbe();
+    const probed = await this.#takeProbe(isFirst);
+    if (probed !== null) events.push(...this.#corrections(probed, isFirst));
     this.#lastAt = events.at(-1)?.t ?? this.#lastAt;
     for (const event of events) this.#sampler?.onEvent(event);
     return events;
@@ -220,25 +242,38 @@ class Follower {
     return [...stopped, { t, kind: 'note', node: null, text: 'The cluster was removed' }];
   }
 
-  /** Queries the nodes. Like `dsys status`, a round with a status retries the running nodes. */
-  async #ask(needsStatus: boolean) {
+  /** With `isPatient`, the running nodes get a second attempt. */
+  async #askForRecords(isPatient: boolean): Promise<readonly NodeAnswer<Records>[]> {
     const db = this.#db;
+    if (db === null) return [];
     const since = this.#since;
-    if (db === null) return [[], needsStatus ? [] : null] as const;
-    if (!needsStatus) return [await db.records(since), null] as const;
-    return Promise.all([
-      this.#askPatiently((options) => db.records(since, options)),
-      this.#askPatiently((options) => db.status(options)),
-    ]);
+    const first = await db.records(since);
+    const isLate = ({ ok, node }: NodeAnswer<Records>) =>
+      !ok && isRunning(this.#cluster.paths, node);
+    if (!isPatient || !first.some(isLate)) return first;
+    const second = await db.records(since, { timeoutMs: retryMs });
+    return first.map((each) => second.find(({ ok, node }) => ok && node === each.node) ?? each);
   }
 
-  async #askPatiently<What>(
-    ask: (options: QueryOptions) => Promise<NodeAnswer<What>[]>,
-  ): Promise<readonly NodeAnswer<What>[]> {
-    const first = await ask({});
-    if (!first.some(({ ok, node }) => !ok && isRunning(this.#cluster.paths, node))) return first;
-    const second = await ask({ timeoutMs: retryMs });
-    return first.map((each) => second.find(({ ok, node }) => ok && node === each.node) ?? each);
+  #startProbe(): void {
+    const result =
+      this.#db === null
+        ? readStatus(this.#cluster).then((report) => ({ report, answers: [] }))
+        : probeWithStatuses(this.#cluster, this.#db, this.#checksHealth);
+    const probe = { result, hasEnded: false };
+    const end = () => {
+      probe.hasEnded = true;
+    };
+    result.then(end, end);
+    this.#probe = probe;
+    this.#statusRound = this.#round + roundsPerStatus;
+  }
+
+  async #takeProbe(waits: boolean): Promise<Probed | null> {
+    const probe = this.#probe;
+    if (probe === null || !(waits || probe.hasEnded)) return null;
+    this.#probe = null;
+    return probe.result;
   }
 
   /** Samples the replicas. A node that does not respond keeps its last sample. */
@@ -326,15 +361,7 @@ class Follower {
   }
 
   /** Events that make the cluster state equal to the status. */
-  async #corrections(
-    statuses: readonly NodeAnswer<NodeStatus>[],
-    isFirst: boolean,
-  ): Promise<readonly TimelineEvent[]> {
-    const answers = statuses.flatMap((each) => (each.ok ? [each.answer] : []));
-    const report =
-      this.#db === null
-        ? await readStatus(this.#cluster)
-        : await reportOfResponses(this.#cluster, this.#db, answers, retryMs);
+  #corrections({ report, answers }: Probed, isFirst: boolean): readonly TimelineEvent[] {
     const { nodes, redis } = report;
     const t = Math.max(timelineMs(), this.#lastAt);
     const events = [
@@ -351,7 +378,8 @@ class Follower {
       (event) => isFirst || before.has(nameOf(event)) || (!hasRecords && event.kind === 'role'),
     );
     // For a user's servers, the health would only repeat the conditions of the nodes.
-    if (hasRecords) lasting.push(healthEvent(report, t), ...memberEvents(report, t));
+    if (hasRecords && this.#checksHealth) lasting.push(healthEvent(report, t));
+    if (hasRecords) lasting.push(...memberEvents(report, t));
     if (kindOf(this.#cluster) === 'raft') lasting.push(...this.#placement.onReport(report, t));
     const news = lasting.filter((event) => this.#isNews(event));
     return isFirst ? news.map(asInitial) : news;

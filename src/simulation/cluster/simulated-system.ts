@@ -214,7 +214,7 @@ export class SimulatedSystem implements StoreUnderTest {
     this.nodes = [...this.nodes, node];
     const isInPlace = async (): Promise<boolean> => {
       const wanted = (await placementOf(this)).filter((nodes) => nodes.includes(node));
-      const status = (await this.db.status({ timeoutMs: queryMs })).find(
+      const status = (await this.db.nodes({ timeoutMs: queryMs })).find(
         (answer) => answer.node === node,
       );
       const groups = status?.ok ? status.answer.groups : [];

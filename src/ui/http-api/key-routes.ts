@@ -106,7 +106,7 @@ async function read(operation: KeyOperation, cluster: Cluster): Promise<Reply> {
   const { key, flags, condition, callerGone } = operation;
   const found = await readKey(key, flags, { ...cluster, signal: callerGone });
   const { value, version, via, expiresAt, siblings } = found.result;
-  if (value === null) return resultReply(presentRead(key, flags, found));
+  if (value === null) return resultReply(presentRead(key, flags, found, cluster));
   const failed = condition && failedHeader(condition, versionOf(found.result));
   if (failed === 'If-Match') return conditionFailed(failed);
   // With nosniff, this type keeps a browser from rendering a value. The policy is a second defense.

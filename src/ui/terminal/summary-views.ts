@@ -9,9 +9,9 @@ import { count } from '../../foundation/phrases.ts';
 import { formatAge, formatSize } from '../../foundation/units.ts';
 import { wrapWords } from '../../foundation/wrapping.ts';
 import { type Column, columns } from './columns.ts';
+import { controlLines } from './control-view.ts';
 import {
   cell,
-  controlLines,
   dataLines,
   faultLines,
   gatewayLines,

@@ -1,5 +1,4 @@
-// Tests that a busy node is not reported as dead: a running node that does not answer is asked
-// again.
+// Tests which nodes a probe asks, and what it makes of their responses.
 
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +7,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { Cluster } from '../../../src/cluster/cluster.ts';
 import { createCluster } from '../../../src/cluster/lifecycle/create.ts';
 import { processFacts, writePidRecord } from '../../../src/cluster/processes/processes.ts';
-import { probeCluster } from '../../../src/cluster/status/probe.ts';
+import { surveyCluster } from '../../../src/cluster/status/probe.ts';
 import type { Db } from '../../../src/database/client/api.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
 import { clusterPaths, nodePaths } from '../../../src/foundation/home/home.ts';
@@ -45,34 +44,28 @@ afterEach(() => {
   rmSync(home, { recursive: true, force: true });
 });
 
-/** Each node answers starting with a certain request: 1 is the first one. */
-function busyDb(responsesFrom: Readonly<Record<string, number>>): Db {
-  let asked = 0;
-  const silent = new DsysError({ code: 'timeout', message: 'no response' });
-  return {
-    status: async () => {
-      asked += 1;
-      return names.map((node) =>
-        asked >= (responsesFrom[node] ?? 1)
-          ? { node, ok: true, answer: status(node, node === 'node1' ? [0, 1, 2] : []), tookMs: 1 }
-          : { node, ok: false, error: silent },
-      );
-    },
-    control: () => Promise.reject(silent),
-  } as unknown as Db;
+/** All nodes respond, except `silent` and those that are not asked. */
+async function statesWith(silent: string) {
+  const error = new DsysError({ code: 'timeout', message: 'no response' });
+  const asked: string[] = [];
+  const nodes = async ({ except }: { except: string[] }) => {
+    asked.push(...names.filter((node) => !except.includes(node)));
+    return asked.map((node) =>
+      node === silent ? { node, ok: false, error } : { node, ok: true, answer: status(node, []) },
+    );
+  };
+  const db = { nodes, control: () => Promise.reject(error) } as unknown as Db;
+  return { asked, states: (await surveyCluster(cluster, db)).nodes.map(({ state }) => state) };
 }
 
-const statesOf = async (db: Db) => {
-  const { nodes, consensus } = await probeCluster(cluster, db);
-  return { states: nodes.map(({ state }) => state), leader: consensus.control.leader };
-};
-
-it('asks again if a node is too busy to answer at once', async () => {
-  const found = await statesOf(busyDb({ node1: 2, node2: 2 }));
-  expect(found).toEqual({ states: ['up', 'up', 'up'], leader: 'node1' });
+it('reports a running node that does not respond', async () => {
+  expect(await statesWith('node2')).toEqual({ asked: names, states: ['up', 'starting', 'up'] });
 });
 
-it('reports a node that never answers', async () => {
-  const { states } = await statesOf(busyDb({ node2: 3 }));
-  expect(states).toEqual(['up', 'starting', 'up']);
+it('does not wait for a node without a process', async () => {
+  rmSync(nodePaths(cluster.paths, 'node2').root, { recursive: true });
+  expect(await statesWith('')).toEqual({
+    asked: ['node1', 'node3'],
+    states: ['up', 'stopped', 'up'],
+  });
 });

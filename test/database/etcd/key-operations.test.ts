@@ -62,7 +62,7 @@ test('a transaction that is too large for etcd says what etcd counts', async () 
 test('a user who may not count the keys still sees the servers', async () => {
   const { db, first } = await startFakes(1);
   first.on('range', 'permission denied');
-  const [response] = await db.status({ timeoutMs: 200_000 });
+  const [response] = await db.nodes({ timeoutMs: 200_000 });
   expect(response).toMatchObject({ ok: true, answer: { hidesKeys: true } });
 });
 

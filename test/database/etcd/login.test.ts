@@ -60,7 +60,7 @@ test('a user who may not see the status can use keys, and is told why status fai
   first.on('status', 'user name is empty', 'permission denied');
   refuseWatches(first);
   await db.put('a', 'x', patient);
-  expect(await db.status(patient)).toMatchObject([
+  expect(await db.nodes(patient)).toMatchObject([
     { error: { code: 'unauthorized', message: expect.stringContaining('role root') } },
   ]);
 });

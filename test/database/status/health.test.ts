@@ -3,9 +3,12 @@
 import { expect, it } from 'vitest';
 import { clusterReport } from '../../../src/cluster/status/report.ts';
 import { logIndex, nodeId } from '../../../src/core/model/ids.ts';
-import { assessHealth, type HealthFacts } from '../../../src/database/status/health.ts';
+import {
+  assessHealth,
+  type GroupCheck,
+  type HealthFacts,
+} from '../../../src/database/status/health.ts';
 import type { NodeState } from '../../../src/database/status/reachability.ts';
-import type { MessageKind } from '../../../src/foundation/faults/fault.ts';
 import type { LiveEffect } from '../../../src/foundation/faults/kinds.ts';
 import { clusterStateAt, eventsOfState } from '../../../src/timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../../src/timeline/event.ts';
@@ -29,19 +32,13 @@ const pbft = {
 } as const;
 const servers = { partitions: 0, answers: [] };
 
-const drop = (message: MessageKind): LiveEffect[] => [
-  { kind: 'drop', message, from: four, to: [], oneWay: false },
-];
-const slowDisks = (delayMs: number) =>
-  four.slice(1, 3).map((node): LiveEffect => ({ kind: 'disk-slow', node, delayMs }));
-const slowLinks = (delayMs: number): LiveEffect => ({
-  kind: 'slow',
-  from: [nodeId('node2')],
-  to: [],
-  oneWay: false,
-  delayMs,
-  jitterMs: 0,
-});
+const slowDisks = four
+  .slice(1, 3)
+  .map((node): LiveEffect => ({ kind: 'disk-slow', node, delayMs: 9 }));
+const works = { canWrite: true, canRead: true, isSlow: false, isEverywhere: true, lagging: [] };
+const fails = { ...works, canWrite: false, canRead: false, isEverywhere: false };
+/** The same result for every group. */
+const all = (check: Partial<GroupCheck>) => ({ checks: Array(3).fill({ ...works, ...check }) });
 /** node3 has 2,000 entries of partition 1, and the others this many more. */
 const aheadBy = (entries: number) =>
   names.map((name, at) => {
@@ -54,102 +51,53 @@ const isolated: LiveEffect[] = [{ kind: 'isolate', node: nodeId('node1'), breaks
 
 it.each<[string, Partial<HealthFacts>]>([
   ['healthy: all data is available', {}],
-  ['healthy: all data is available, but 2 faults are active', { effects: slowDisks(100) }],
-  ['healthy: all data is available, but 1 fault is active', { effects: [slowLinks(600)] }],
-  [
-    'degraded: the network is too slow, all data is available',
-    { effects: [slowLinks(600), slowLinks(400)] },
-  ],
+  ['healthy: all data is available, but 2 faults are active', { effects: slowDisks }],
+  ['healthy: all data is available, but 1 fault is active', { effects: isolated }],
+  ['degraded: requests are slow, all data is available', all({ isSlow: true })],
   [
     'degraded: node3 is paused, all data is available',
     { nodes: states('up', 'up', 'paused'), answers: raft.answers.slice(0, 2) },
   ],
   ['degraded: all nodes are running without a disk, all data is available', { lostDisks: names }],
-  ['degraded: too few replicas of 2 of 2 partitions, all data is available', { replicas: 4 }],
+  [
+    'degraded: too few replicas of 2 of 2 partitions, all data is available',
+    all({ isEverywhere: false }),
+  ],
+  [
+    'degraded: node3 is unable to replicate, all data is available',
+    all({ isEverywhere: false, lagging: ['node3'] }),
+  ],
+  [
+    'degraded: node3 is stalled on disk writes, all data is available',
+    { ...all({ isEverywhere: false, lagging: ['node3'] }), effects: slowDisks },
+  ],
   ['healthy: all data is available', { answers: aheadBy(1000) }],
   ['degraded: node3 is behind, all data is available', { answers: aheadBy(1001) }],
   [
     'degraded: locks and changes of members fail, all data is available',
-    { answers: leading([1, 2]) },
+    { checks: [fails, works, works] },
   ],
-  ['unavailable: 1 of 2 partitions; no leader has a quorum', { answers: leading([0, 1]) }],
-  ['unavailable: 2 of 2 partitions; node1 is cut off', { effects: isolated }],
-  ['unavailable: 2 of 2 partitions; heartbeats are dropped', { effects: drop('heartbeat') }],
+  ['unavailable: 1 of 2 partitions; requests fail', { checks: [works, works, fails] }],
+  ['unavailable: 2 of 2 partitions; node1 is cut off', { ...all(fails), effects: isolated }],
+  ['unavailable: reads of 2 of 2 partitions; requests fail', all({ ...fails, canWrite: true })],
   [
     'unavailable: writes to 2 of 2 partitions; node2 and node3 are stalled on disk writes',
-    { effects: slowDisks(10_000) },
+    { ...all({ ...fails, canRead: true }), effects: slowDisks },
   ],
   [
     'unavailable: all data; all nodes are down',
-    { nodes: states('stopped', 'killed', 'crashed'), answers: [] },
+    { ...all(fails), nodes: states('stopped', 'killed', 'crashed'), answers: [] },
   ],
   [
-    'unavailable: all data; node2 and node3 are stalled on disk writes',
-    { ...pbft, effects: slowDisks(10_000) },
-  ],
-  [
-    'unavailable: all data; all nodes are unable to replicate, commit messages are dropped',
-    { ...pbft, effects: drop('commit') },
-  ],
-  ['degraded: node1 is cut off, all data is available', { ...pbft, effects: isolated }],
-  [
-    'unavailable: all data; 3 nodes are unreachable',
-    {
-      ...pbft,
-      nodes: states('up', 'unreachable', 'unreachable', 'unreachable'),
-      answers: pbft.answers.slice(0, 1),
-    },
+    'unavailable: writes to all data; node1 is out of space',
+    { isEtcd: true, answers: raft.answers.with(0, status('node1', [0, 1, 2], { isFull: true })) },
   ],
   ['healthy: all nodes are up', servers],
   ['degraded: node1 is cut off', { ...servers, effects: isolated }],
   ['unavailable: node1 is down', { ...servers, nodes: states('killed') }],
 ])('%s', (expected, facts) => {
-  const { health, healthReason } = assessHealth({ ...raft, ...facts });
+  const { health, healthReason } = assessHealth({ ...raft, ...all({}), ...facts });
   expect(`${health}: ${healthReason}`).toBe(expected);
-});
-
-const led = [0, 1, 2].map((id) => group(id, { leader: nodeId('node1') }));
-const refuses = (node: string) => ({ kind: 'clients', how: 'refuse', node, first: null });
-
-it.each([
-  ['a primary that cannot be replaced', pbft, isolated, drop('new-view')[0]],
-  [
-    'a stalled leader that loses appends',
-    raft,
-    [{ ...drop('append')[0], from: ['node1'], oneWay: true }],
-    { kind: 'disk-slow', node: 'node1', delayMs: 9000 },
-  ],
-  [
-    'a leader that no request reaches',
-    { ...raft, answers: names.slice(1).map((name) => status(name, [], { groups: led })) },
-    [refuses('node1')],
-    drop('forward')[0],
-  ],
-  [
-    'one true reply',
-    { ...pbft, answers: pbft.answers.slice(0, 2) },
-    [refuses('node3'), refuses('node4')],
-    { kind: 'corrupt', node: 'node1', how: 'wrong-value' },
-  ],
-])('faults that together leave %s make the data unavailable', (_, facts, first, second) => {
-  const healthWith = (effects: unknown[]) =>
-    assessHealth({ ...facts, effects: effects as LiveEffect[] }).health;
-  expect(healthWith(first)).not.toBe('unavailable');
-  expect(healthWith([...first, second])).toBe('unavailable');
-});
-
-it('a partition whose replicas all refuse clients is available through another node', () => {
-  const facts = {
-    partitions: 1,
-    nodes: states('unreachable', 'unreachable', 'unreachable', 'up'),
-    answers: [status('node4', [], { groups: [] })],
-    placement: [names, names],
-  };
-  const effects = names.map(
-    (node) => ({ kind: 'clients', how: 'refuse', node, first: null }) as LiveEffect,
-  );
-  expect(assessHealth({ ...facts, effects }).health).toBe('degraded');
-  expect(assessHealth(facts).health).toBe('unavailable');
 });
 
 it('promises nothing if more nodes lie than the cluster tolerates', () => {

@@ -2,6 +2,7 @@
 // `unresolved` counts the attempts that were sent and may have taken effect. A write may be reported as
 // failed only while it is 0.
 
+import { isHealthCheck } from '../../../core/model/health-check.ts';
 import type { GroupId, NodeId } from '../../../core/model/ids.ts';
 import {
   type Consistency,
@@ -11,6 +12,7 @@ import {
   type Request,
   type Result,
   type SessionRef,
+  uncountedIdMin,
 } from '../../../core/model/operation.ts';
 import type { Fence } from '../../../core/model/transaction.ts';
 import type { DsysError } from '../../../foundation/errors.ts';
@@ -109,6 +111,11 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
 /** True for writes and transactions. They carry a session, which prevents a second execution. */
 export function isWrite({ operation }: CallRequest): boolean {
   return isOf(operation, 'write', 'transaction');
+}
+
+/** Returns the id of the client's request with this number. */
+export function requestId(number: number, { operation }: CallRequest): number {
+  return isHealthCheck(operation) && number < uncountedIdMin ? uncountedIdMin + number : number;
 }
 
 /** True if the node waits for an event before it responds. */

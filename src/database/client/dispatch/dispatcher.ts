@@ -25,6 +25,7 @@ import {
   mayHaveEffect,
   newCall,
   onAbort,
+  requestId,
   type Success,
 } from './call.ts';
 import {
@@ -199,7 +200,7 @@ export class Dispatcher implements Engine {
     call.wasCutOff ||= this.#isCutOff(call, node, leader);
     const forward =
       call.via !== null || (isFirst && leader === null) || (call.wasCutOff && node !== leader);
-    const id = this.#nextRequestId;
+    const id = requestId(this.#nextRequestId, call);
     this.#nextRequestId += 1;
     const request = {
       id,

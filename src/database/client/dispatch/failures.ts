@@ -167,7 +167,9 @@ export function undecided(
     ...(down.length === 0 ? [] : [`${down.join(', ')} cannot be reached`]),
     ...(quorum.disagreement === null ? [] : [quorum.disagreement]),
   ].join('; ');
-  const details = { timeoutMs: call.timeoutMs, answered: quorum.answered, unreachable: down };
+  const { answered } = quorum;
+  const missing = [...faults.keys()].filter((node) => !answered.includes(node));
+  const details = { timeoutMs: call.timeoutMs, answered, missing, unreachable: down };
   if (mayHaveEffect(call)) return outcomeUnknown(call, reason, details);
   const [first] = down;
   const start =

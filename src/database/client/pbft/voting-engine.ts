@@ -4,6 +4,7 @@
 //
 // Queries about a single node go through the usual dispatcher. No data depends on their responses.
 
+import { isHealthCheck } from '../../../core/model/health-check.ts';
 import { clientId, type NodeId } from '../../../core/model/ids.ts';
 import {
   isOf,
@@ -24,6 +25,7 @@ import {
   isWrite,
   newCall,
   onAbort,
+  requestId,
   type Success,
 } from '../dispatch/call.ts';
 import { ConnectionPool, type PoolOptions } from '../dispatch/connection-pool.ts';
@@ -107,7 +109,7 @@ export class VotingEngine implements Engine {
 
   async submit(options: CallOptions): Promise<Success> {
     if (isQuery(options.operation)) return this.#options.queries.submit(options);
-    this.assertSupported(options);
+    if (!isHealthCheck(options.operation)) this.assertSupported(options);
     return new Promise((resolve, reject) => {
       const call = newCall(options, { resolve, reject }, this.#options.platform.nowMs());
       if (this.#isClosed) return reject(closed(call));
@@ -142,8 +144,9 @@ export class VotingEngine implements Engine {
       this.#unnamed.add(call);
       return;
     }
-    const { operation, consistency, session, deadline } = call;
-    const id = this.#nextRequestId++;
+    const { operation, session, deadline } = call;
+    const consistency = 'quorum' as const;
+    const id = requestId(this.#nextRequestId++, call);
     const timeoutMs = Math.max(1, Math.ceil(deadline - now));
     const request = { id, operation, consistency, timeoutMs, session, forward: false };
     poll.request = sealRequest(request, { clusterId, key: this.#key });
@@ -172,6 +175,12 @@ export class VotingEngine implements Engine {
     const poll = this.#polls.get(call);
     if (poll === undefined || poll.request !== request) return;
     const counted = poll.quorum.add(connection.node, result);
+    // Only a health check uses the level `all`. Its read waits for every node, whatever they respond.
+    if (call.consistency === 'all' && result.kind === 'read') {
+      const isComplete = poll.quorum.answered.length === this.nodes.length;
+      if (isComplete && this.#end(call)) call.resolve(result);
+      return;
+    }
     if (counted === null) {
       // If all nodes have responded to a read and too few agree, start it again. It may have been executed
       // twice, with a different correct result each time. A write cannot have two results.

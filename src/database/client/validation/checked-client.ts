@@ -26,6 +26,7 @@ import {
   wrongArgument,
 } from '../../../foundation/input/arguments.ts';
 import type {
+  AllNodesOptions,
   BatchOperation,
   ConfigureOptions,
   ConflictOptions,
@@ -74,6 +75,7 @@ const read: OptionChecks<ReadOptions> = {
 };
 const write: OptionChecks<DeleteOptions> = { ...read, ifVersion, context: anObject };
 const query = optionsOf<QueryOptions>({ timeoutMs });
+const allNodes = optionsOf<AllNodesOptions>({ timeoutMs, except: anArray });
 const locking = optionsOf<LockOptions>({ ttlMs, waitMs: milliseconds, signal });
 const wholeTransaction = { timeoutMs, attempts: aNumber, fence, signal };
 const attempts = optionsOf<TransactionOptions>(wholeTransaction);
@@ -135,12 +137,13 @@ export const dbSignatures: Signatures<DbMethod> = {
   observe: { name: aString, options: optionsOf({ signal }) },
   watch: { options: optionsOf<WatchOptions>({ key, prefix, from: aString, signal }) },
   conflicts: { options: optionsOf<ConflictOptions>({ ...read, key }) },
-  status: { options: query },
-  hashes: { options: query },
+  status: { options: allNodes },
+  nodes: { options: allNodes },
+  hashes: { options: allNodes },
   replicas: { key, options: optionsOf<ReplicasOptions>({ timeoutMs, truncate: aBoolean }) },
-  records: { since: aNumber, options: query },
+  records: { since: aNumber, options: allNodes },
   topology: { options: query },
-  control: { options: query },
+  control: { options: allNodes },
   join: { member: anObject, options: query },
   leave: {
     node: aString,

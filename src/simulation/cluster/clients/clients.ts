@@ -378,7 +378,7 @@ interface OptionsOf {
   readonly observe: Pick<ReadOptions, 'signal'>;
   readonly watch: WatchOptions;
   readonly conflicts: ConflictOptions;
-  readonly status: QueryOptions;
+  readonly nodes: QueryOptions;
   readonly hashes: QueryOptions;
   readonly records: QueryOptions;
   readonly topology: QueryOptions;
@@ -391,9 +391,10 @@ interface OptionsOf {
 
 /**
  * The methods of the client library whose options are counted. The compiler reports any that the table below
- * lacks. `replicas` is left out, because calling it would change what every existing seed does.
+ * lacks. `replicas` is left out, because calling it would change what every existing seed does. `status`
+ * is compared with real requests by test/database/status.
  */
-type Method = Exclude<keyof Db, 'close' | 'replicas' | symbol>;
+type Method = Exclude<keyof Db, 'close' | 'replicas' | 'status' | symbol>;
 type Names<Options> = Readonly<Record<keyof Options, true>>;
 
 const read: Names<ReadOptions> = {
@@ -426,7 +427,7 @@ const options: { readonly [Name in Method]: Names<OptionsOf[Name]> } = {
   observe: { signal: true },
   watch: { key: true, prefix: true, from: true, signal: true },
   conflicts: { ...read, key: true },
-  status: query,
+  nodes: query,
   hashes: query,
   records: query,
   topology: query,
@@ -459,7 +460,8 @@ class Usage {
     }
     const close = () => db.close();
     const replicas = db.replicas.bind(db);
-    return { ...counted, replicas, close, [Symbol.asyncDispose]: close } as Db;
+    const status = db.status.bind(db);
+    return { ...counted, replicas, status, close, [Symbol.asyncDispose]: close } as Db;
   }
 
   toCoverage(): Coverage {

@@ -31,7 +31,7 @@ export async function makeLibraryCalls(context: LibraryContext): Promise<void> {
 async function queryNodes({ db, random }: LibraryContext): Promise<void> {
   const options = { timeoutMs: random.between(20, 500) };
   const queries = [
-    () => db.status(options),
+    () => db.nodes(options),
     () => db.hashes(options),
     () => db.control(options),
     () => db.topology(options),

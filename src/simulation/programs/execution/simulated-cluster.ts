@@ -101,7 +101,7 @@ export class SimulatedCluster {
     this.#jump(byMs);
     const look = async () =>
       unsettledGroups(
-        await this.system.db.status({ timeoutMs: queryMs }),
+        await this.system.db.nodes({ timeoutMs: queryMs }),
         this.#aheadMs,
         partitions,
       );

@@ -78,6 +78,7 @@ export function presentRead(
   key: string,
   { consistency }: DataFlags,
   { result, durationMs }: Measured<ReadResult>,
+  cluster: Cluster,
 ): CommandResult {
   const { found, version, via } = result;
   const context = version?.vector ?? {};
@@ -91,7 +92,11 @@ export function presentRead(
     via,
     durationMs,
   };
-  return { ...noOutput, json, ...(result.value === null && { failure: keyNotFound(key) }) };
+  return {
+    ...noOutput,
+    json,
+    ...(result.value === null && { failure: keyNotFound(key, cluster) }),
+  };
 }
 
 export function putKey(write: Write, value: Uint8Array): Promise<CommandResult> {
@@ -227,10 +232,10 @@ function writtenLine(
   return `${line} ${evidence(durationMs, via)}`;
 }
 
-function keyNotFound(key: string): DsysError {
+function keyNotFound(key: string, { paths }: Cluster): DsysError {
   return new DsysError({
     code: 'key-not-found',
-    message: `key ${JSON.stringify(key)} does not exist`,
+    message: `key ${JSON.stringify(key)} does not exist in cluster ${paths.name}`,
     hint: advice`write it: ${dsys`put ${key} VALUE`}`,
     details: { key },
   });

@@ -60,7 +60,7 @@ test('the newest answer determines the members', async () => {
   const control = await cluster.db.control({ timeoutMs: 5000 });
   expect(control.index).toBe(20);
   expect(control.row.members.map((member) => member.node)).toContain('node4');
-  const asked = await cluster.db.status({ timeoutMs: 50 });
+  const asked = await cluster.db.nodes({ timeoutMs: 50 });
   expect(asked.map(({ node }) => node)).toEqual(['node1', 'node2', 'node3', 'node4']);
 });
 
@@ -70,7 +70,7 @@ test('a removed member is not asked any more, even after an older answer', async
   await cluster.db.control({ timeoutMs: 5000 });
   tell(() => controlOf([node1, node2, node3], 19));
   await cluster.db.control({ timeoutMs: 5000 });
-  const asked = await cluster.db.status({ timeoutMs: 50 });
+  const asked = await cluster.db.nodes({ timeoutMs: 50 });
   expect(asked.map(({ node }) => node)).toEqual(['node1', 'node2']);
 });
 

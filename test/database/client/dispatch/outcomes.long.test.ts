@@ -236,7 +236,7 @@ test('close() ends open operations: reads have failed, sent writes are unknown',
 
 test('status() asks every node, and waits for silent ones until its deadline', async () => {
   await cluster.nodes[2].stop();
-  const answers = await cluster.db.status({ timeoutMs: 120 });
+  const answers = await cluster.db.nodes({ timeoutMs: 120 });
   expect(answers.map(({ node, ok }) => ({ node, ok }))).toEqual([
     { node: 'node1', ok: false },
     { node: 'node2', ok: false },

@@ -22,7 +22,7 @@ const fiveNodes = { nodes: 5, replicationFactor: 3, partitions: 5, leaders: 'spr
 const node4 = nodeId('node4');
 
 async function readReplicas(db: Db) {
-  return (await db.status()).flatMap((each) =>
+  return (await db.nodes()).flatMap((each) =>
     each.ok ? each.answer.groups.map((group) => ({ ...group, node: each.node })) : [],
   );
 }
@@ -148,4 +148,12 @@ describe('an idle leader that is cut off from one follower', () => {
         ],
       },
     ));
+});
+
+it('a write at `all` succeeds although the responses of a follower to heartbeats get lost', () => {
+  const links = { from: [node2], to: [], oneWay: true, at: tick(90), for: 100_000 };
+  return inCluster(
+    async (db) => expect((await db.put('k', 'v', { consistency: 'all' })).acks).toHaveLength(3),
+    { faults: [{ kind: 'drop', message: 'heartbeat-ack', ...links }] },
+  );
 });

@@ -350,7 +350,7 @@ it.each<[string, Fault]>([
   inCluster(
     async (db, { sleep }) => {
       await sleep(10_000);
-      const replicas = (await db.status()).flatMap((each) =>
+      const replicas = (await db.nodes()).flatMap((each) =>
         each.ok ? each.answer.groups.filter(({ group }) => group === 1) : [],
       );
       expect(replicas).toHaveLength(4);

@@ -61,7 +61,7 @@ async function startWriters(
 }
 
 async function countPins(db: Db) {
-  return sum((await db.status()).map((each) => (each.ok ? (each.answer.pins ?? 0) : 0)));
+  return sum((await db.nodes()).map((each) => (each.ok ? (each.answer.pins ?? 0) : 0)));
 }
 
 it.each<[string, Fault[]]>([

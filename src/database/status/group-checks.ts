@@ -1,0 +1,117 @@
+// Finds out whether the groups of a cluster work, by sending them a write, a read, and a read that needs
+// every replica (core/model/health-check.ts).
+//
+// Groups with the same leader and the same voters share their connections and disks. If their replicas are
+// also equally far, only one of them gets the requests, so that an idle cluster stays almost idle.
+
+import { quorumOf } from '../../core/model/configuration.ts';
+import {
+  controlRequests,
+  type HealthRequests,
+  healthPrefix,
+  partitionRequests,
+} from '../../core/model/health-check.ts';
+import { controlGroup, type GroupId, groupId } from '../../core/model/ids.ts';
+import type { Operation } from '../../core/model/operation.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { groupOfKey } from '../../foundation/wire/key-hash.ts';
+import type { ReadOptions } from '../client/api.ts';
+import type { Requests } from '../client/dispatch/requests.ts';
+import { type GroupView, groupViews } from './group-views.ts';
+import type { GroupCheck } from './health.ts';
+import { isDown, type ReachabilityFacts, usableVoters, withSilentLeader } from './reachability.ts';
+
+interface CheckOptions {
+  readonly requests: Requests;
+  readonly facts: ReachabilityFacts & { readonly partitions: number };
+  readonly timeoutMs: number;
+}
+
+const failed: GroupCheck = {
+  canWrite: false,
+  canRead: false,
+  isSlow: false,
+  isEverywhere: false,
+  lagging: [],
+};
+
+/** Returns one result for each group, beginning with the control group. */
+export function checkGroups(options: CheckOptions): Promise<GroupCheck[]> {
+  const { facts } = options;
+  const groups = groupViews(facts.answers, facts.partitions + 1).map((each, id) => {
+    const view = withSilentLeader(each, facts);
+    return { id: groupId(id), view, kind: describeKind(view, id) };
+  });
+  // The write uses up a log index, which shows in the versions of keys. So prefer a group without any.
+  const checks = new Map<string, Promise<GroupCheck>>();
+  for (const { id, view, kind } of groups.toSorted((a, b) => a.view.keys - b.view.keys))
+    if (!checks.has(kind)) checks.set(kind, checkGroup(id, view, options));
+  return Promise.all(groups.map(({ kind }) => checks.get(kind) ?? failed));
+}
+
+/** Equal for groups that depend on the same nodes in the same way. */
+function describeKind({ leader, term, voters, commitIndex, reports }: GroupView, id: number) {
+  if (leader === null) return `group ${id}`;
+  const progress = voters.toSorted().map((voter) => {
+    const report = reports.get(voter);
+    return [voter, report?.term === term && Math.sign(report.lastIndex - commitIndex)];
+  });
+  return JSON.stringify([leader, progress]);
+}
+
+async function checkGroup(
+  id: GroupId,
+  view: GroupView,
+  options: CheckOptions,
+): Promise<GroupCheck> {
+  const { requests, facts, timeoutMs } = options;
+  if (facts.answers.length === 0 || lacksProcesses(view, facts)) return failed;
+  const { group, write, read } = chooseRequests(id, facts);
+  const send = (operation: Operation, how: ReadOptions = {}) =>
+    requests.run(operation, { ...how, group }, timeoutMs).then(() => null, failureOf(facts));
+  const startedAt = requests.platform.nowMs();
+  const [writeError, readError] = await Promise.all([send(write), send(read)]);
+  if (writeError || readError) return { ...failed, canWrite: !writeError, canRead: !readError };
+  const isSlow = requests.platform.nowMs() - startedAt > timeoutMs / 2;
+  const works = { ...failed, canWrite: true, canRead: true, isSlow };
+  const usable = usableVoters(view, facts);
+  if (facts.isEtcd) {
+    // etcd has no level `all`, but a server responds to a read only when it has applied the log so far.
+    const errors = await Promise.all(usable.map((via) => send(read, { via })));
+    const lagging = usable.filter((_, at) => errors[at] !== null);
+    return { ...works, isEverywhere: lagging.length === 0, lagging };
+  }
+  if (usable.length < view.voters.length) return works;
+  const error = await send(read, { consistency: 'all' });
+  const lagging = (error?.details.missing ?? []) as readonly string[];
+  return { ...works, isEverywhere: error === null, lagging };
+}
+
+/** No request is needed, and none should stay in the log, if too few voters are running. */
+function lacksProcesses({ voters }: GroupView, facts: ReachabilityFacts): boolean {
+  const down = facts.nodes.filter(({ name, state }) => voters.includes(name) && isDown(state));
+  const quorum = quorumOf(facts.algorithm ?? 'raft', voters.length);
+  return down.length > 0 && voters.length - down.length < quorum;
+}
+
+/** PBFT and etcd have a single log, which they report both as the control group and as partition 1. */
+function chooseRequests(
+  id: GroupId,
+  { algorithm, isEtcd, partitions }: CheckOptions['facts'],
+): HealthRequests & { readonly group: GroupId } {
+  const group = algorithm === 'pbft' || isEtcd ? groupId(1) : id;
+  if (group === controlGroup) return { group, ...controlRequests };
+  for (let number = 0; ; number++) {
+    const key = healthPrefix + number;
+    if (groupOfKey(key, partitions) === group) return { group, ...partitionRequests(key) };
+  }
+}
+
+/** Returns null for a refusal that the group has agreed on. etcd checks permissions only after that too. */
+function failureOf({ isEtcd }: ReachabilityFacts): (error: unknown) => DsysError | null {
+  return (error) => {
+    if (!(error instanceof DsysError) || error.code === 'interrupted') throw error;
+    const isDenied = isEtcd && error.code === 'unauthorized';
+    return isDenied || error.code === 'condition-failed' ? null : error;
+  };
+}
