@@ -7,7 +7,7 @@ export interface Entry {
   readonly bug: string;
   /** The bug must have this id, by default among its failures. */
   readonly id: string;
-  readonly among?: 'doubts' | 'warnings';
+  readonly among?: 'failures' | 'doubts' | 'warnings';
   /** The requests of an inner list are sent at once. The default is the request that the id names. */
   readonly path?: readonly (string | readonly string[])[];
   /** The ids of all warnings that the twin gets. */
