@@ -49,7 +49,6 @@ const programs = [
   'harness/servers/launcher/as-nobody',
   'redis/main',
   'simulation/postgres/tcp-relay',
-  'simulation/runtime/typescript/import-hooks',
   'simulation/runtime/typescript/register',
 ];
 
@@ -142,7 +141,7 @@ export const inMemory = {
 
 const forNode = {
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   // Only src/foundation/stack-traces.ts reads the maps.
   sourcemap: 'external',
   sourcesContent: false,

@@ -19,8 +19,8 @@ const isComplete = existsSync('node_modules/.package-lock.json');
 if (!isComplete || !Object.entries(packages).every(isInstalled)) {
   // With NODE_ENV=production, npm would leave out the compiler and the bundled packages. No script is needed:
   // the addons come compiled, and the caller builds what it needs.
-  const words = 'ci --include=dev --ignore-scripts --prefer-offline --no-audit --no-fund'.split(
-    ' ',
-  );
-  process.exitCode = spawnSync('npm', words, { stdio: 'inherit' }).status ?? 1;
+  const flags =
+    '--engine-strict --include=dev --ignore-scripts --prefer-offline --no-audit --no-fund';
+  process.exitCode =
+    spawnSync('npm', ['ci', ...flags.split(' ')], { stdio: 'inherit' }).status ?? 1;
 }

@@ -33,8 +33,8 @@ corpus       nightly  small bugs and their corrected twins, simulated and live
 peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
 newer-etcd   nightly  the etcd tests on version 3.5
 npm-packages nightly  published bugs of npm packages, and their fixes
-versions     nightly  tests and equal traces on Node.js 22, 24 and 26
-tutorials    nightly  the tutorials as printed, on Node.js 20 and 24
+versions     nightly  equal traces and the simulator's contracts on Node.js 26.0
+tutorials    nightly  the tutorials as printed
 examples     nightly  the manual's examples, with several test runners
 exports      nightly  files of psql, sqlite3, etcdctl, Consul and LibreOffice
 archive      nightly  the archive for classrooms, without npm and network
@@ -348,25 +348,14 @@ same_traces() {
   diff "$work/trace-programs-first" "$work/trace-programs-$1"
 }
 
-# Each version runs the traces, the demo, the contract tests, and the check that every built-in module and global is
-# known to the simulator. The newest one also runs the quick tests.
+# The simulator replaces parts of Node.js that change even between its minor versions.
 stage_versions() {
   same_traces first
-  local version tests newest=26
-  for version in 22 24 "$newest"; do
-    use_node "$version"
-    tests=(test/simulation/network/ test/simulation/files/contract)
-    tests+=(test/simulation/{guest/built-ins,runtime/process/process.,runtime/modules/common-js})
-    if [ "$version" = "$newest" ]; then
-      vitest test/vitest.config.ts --project shared --reporter=dot
-      tests+=(test/simulation/{guest,time,runtime}/ test/commands/simulate.)
-      tests+=(test/database/{client/{dispatch/{batching,outcomes},operations/contention},etcd/watches})
-      tests+=(test/{commands/code-cache,foundation/wire/accepted-input,verification/checkers/conformance.})
-    fi
-    DSYS_TESTS=all vitest test/vitest.config.ts --reporter=dot "${tests[@]}"
-    same_traces "$version"
-    DSYS_HOME=$work/home-node-$version node bin/dsys.js demo
-  done
+  use_node 26.0
+  DSYS_TESTS=all vitest test/vitest.config.ts --reporter=dot test/simulation/{network/,files/contract} \
+    test/simulation/{guest/built-ins,runtime/process/process.,runtime/modules/common-js}
+  same_traces oldest
+  DSYS_HOME=$work/home-oldest node bin/dsys.js demo
 }
 
 # Prints the path of the package.
@@ -376,12 +365,7 @@ pack() {
 
 stage_tutorials() {
   need postgres cc redis-server curl psycopg2
-  local tarball
-  tarball=$(pack)
-  node test/docs/tutorials.mjs "$tarball"
-  chmod a+x "$work"
-  use_node 24
-  node test/docs/tutorials.mjs "$tarball"
+  node test/docs/tutorials.mjs "$(pack)"
 }
 
 stage_examples() {

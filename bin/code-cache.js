@@ -1,5 +1,5 @@
 // Loads a bundle together with the code that V8 has compiled for it in earlier runs, because compiling
-// takes longer than most commands, and a third of a node's start. Node 20 has no such cache.
+// takes longer than most commands, and a third of a node's start.
 //
 // A cache is executed, so it is only read from a directory that no other user can write. That directory is
 // next to the bundle, where both are uninstalled together, or else in DSYS_HOME.
@@ -22,8 +22,8 @@ const checksumBytes = 4;
 exports.requireCached = function requireCached(bundle, use, home) {
   const directory = openDirectory([dirname(bundle), home]);
   if (directory === null) return { exports: require(bundle), save: null };
-  // Node 22 and later cache what the bundle loads later. Their default place is shared by all users.
-  enableCompileCache?.(directory);
+  // Node.js caches what the bundle loads later. Its default place is shared by all users.
+  enableCompileCache(directory);
 
   const file = join(directory, `${basename(bundle)}.${process.version}-${process.arch}`);
   const source = fs.readFileSync(bundle);

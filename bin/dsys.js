@@ -5,6 +5,13 @@ const { join } = require('node:path');
 const { requireCached } = require('./code-cache.js');
 const frequent = require('./frequent.json');
 
+// An older version would report a syntax error in the bundle.
+if (Number.parseInt(process.versions.node, 10) < 26)
+  refuse(
+    `dsys needs Node.js 26 or newer; this is ${process.versions.node}`,
+    'install it from https://nodejs.org',
+  );
+
 const [, , command = '--help'] = process.argv;
 const bundle = frequent.includes(command) ? 'dist/frequent.cjs' : 'dist/dsys.cjs';
 const home = process.env.DSYS_HOME || `${process.env.HOME}/.dsys`;
@@ -20,6 +27,10 @@ function findBundle() {
   const hint = existsSync(join(root, '.build'))
     ? `run npm ci in ${root}`
     : 'to install it from git, use: npm install -g "$(npm pack GIT_URL)"';
-  process.stderr.write(`✖ dsys is not built\n  → ${hint}\n`);
+  return refuse('dsys is not built', hint);
+}
+
+function refuse(message, hint) {
+  process.stderr.write(`✖ ${message}\n  → ${hint}\n`);
   process.exit(70);
 }

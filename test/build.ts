@@ -14,7 +14,7 @@ export const compiledImports = {
 
 /** Runs once before the tests, so that they never test an outdated build. */
 export function setup(): void {
-  execSync('node .build/run.js .build/build.ts modules bugs.json viewer.html', {
+  execSync('node .build/build.ts modules bugs.json viewer.html', {
     cwd: root,
     stdio: 'inherit',
   });

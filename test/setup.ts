@@ -1,7 +1,7 @@
 // Runs before each test file. Property-based tests generate the same examples in every run, or others with
 // FAST_CHECK_SEED=N. Afterwards, the next file in the same process gets the original environment and timers.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, vi } from 'vitest';
 import './polling.ts';
 

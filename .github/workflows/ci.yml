@@ -49,7 +49,7 @@ jobs:
     runs-on: ubuntu-latest
     # The stages install Debian's packages. In Ubuntu, Chromium is a snap.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # Tests wait until processes are gone, so something must reap those that have lost their parent.
       # The launcher redirects connections with pidfd_getfd, which Docker allows only with SYS_PTRACE.
       options: --init --cap-add SYS_PTRACE

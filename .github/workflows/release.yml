@@ -23,7 +23,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - name: Compare the tag with package.json
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm ci
@@ -45,10 +45,9 @@ jobs:
     permissions:
       id-token: write
     steps:
-      # Trusted publishing needs npm 11.5.1 or newer, which comes with Node.js 24.
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - uses: actions/download-artifact@v8
         with:
           name: release

@@ -220,7 +220,8 @@ export const correctPrograms: readonly string[] = [
   'password-hashes',
   'sharp',
   'better-sqlite3',
-  ...(Number.parseInt(process.versions.node, 10) >= 22 ? ['node-sqlite', 'global-websocket'] : []),
+  'node-sqlite',
+  'global-websocket',
 ];
 
 /** The tests in bench/correctness/packages/postgres, each with the packages that it needs besides pg. */
@@ -245,8 +246,7 @@ export const currentVersions: Readonly<Record<string, string>> = {
   '@nestjs/platform-express': '11.2.14',
   '@node-rs/argon2': '2.2.2',
   '@node-rs/bcrypt': '2.0.0',
-  // Version 0.45.2 crashes Node.js 20 when it is loaded.
-  argon2: '0.44.0',
+  argon2: '0.45.2',
   axios: '1.23.0',
   bcrypt: '6.0.0',
   'better-sqlite3': '12.11.1',

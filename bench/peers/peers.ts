@@ -38,13 +38,11 @@ interface Row {
   readonly unit: Comparison['unit'];
 }
 
-const hasNode24 = Number.parseInt(process.versions.node, 10) >= 24;
-
 /** The goals, as ratios to etcd: a minimum for operations/s, a maximum for ms. */
 const goals: Readonly<Record<string, number>> = {
-  'put, 1 in flight': hasNode24 ? 0.7 : 0.6,
+  'put, 1 in flight': 0.7,
   'put, 64 in flight': 3,
-  [`put, 64 in flight, first ${firstSeconds} s`]: hasNode24 ? 1.15 : 0.9,
+  [`put, 64 in flight, first ${firstSeconds} s`]: 1.15,
   'linearizable get, 64 in flight': 5,
   'cold start to first committed put': 1,
 };

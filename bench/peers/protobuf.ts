@@ -31,7 +31,7 @@ export type Field =
  */
 export function readFields(message: Uint8Array): Field[] {
   const fields: Field[] = [];
-  for (let at = 0; at < message.length; ) {
+  for (let at = 0; at < message.length;) {
     const tag = readVarint(message, at);
     const number = Number(tag.value >> 3n);
     const wireType = Number(tag.value & 7n);

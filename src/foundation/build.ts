@@ -29,7 +29,7 @@ export function readBuiltFile(name: 'bugs.json' | 'viewer.html'): string {
   const path = join(cwd, 'dist', name);
   if (!existsSync(path)) {
     if (process.stderr.isTTY) process.stderr.write(`building dist/${name} for its first use\n`);
-    const words = ['.build/run.js', '.build/build.ts', name];
+    const words = ['.build/build.ts', name];
     const { status, stderr } = spawnSync(process.execPath, words, { cwd, env: ownEnvironment() });
     if (status !== 0)
       throw new DsysError({

@@ -2,7 +2,6 @@
 // and one for each replica that stored its log entry.
 
 import type { EntryEvent, OperationEvent } from '../database/events/node-events.ts';
-import { groupBy } from '../foundation/arrays.ts';
 import type { TimelineEvent } from './event.ts';
 
 interface Attribute {
@@ -134,7 +133,7 @@ function entriesByPosition(
   events: readonly TimelineEvent[],
 ): ReadonlyMap<string, readonly EntryEvent[]> {
   const entries = events.filter((event) => event.kind === 'entry');
-  return groupBy(entries, positionOf);
+  return Map.groupBy(entries, positionOf);
 }
 
 function positionOf({

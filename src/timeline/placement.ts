@@ -3,7 +3,7 @@
 
 import { majority } from '../core/model/configuration.ts';
 import { byNumber } from '../core/model/ids.ts';
-import { groupBy, sum } from '../foundation/arrays.ts';
+import { sum } from '../foundation/arrays.ts';
 import { count } from '../foundation/phrases.ts';
 import type { PartitionEvent } from './status-events.ts';
 
@@ -11,7 +11,7 @@ import type { PartitionEvent } from './status-events.ts';
 export function copysetsOf(
   partitions: readonly PartitionEvent[],
 ): readonly (readonly PartitionEvent[])[] {
-  const sets = [...groupBy(partitions, ({ voters }) => voters.join(' '))];
+  const sets = [...Map.groupBy(partitions, ({ voters }) => voters.join(' '))];
   return sets.sort(([a], [b]) => byNumber(a, b)).map(([, members]) => members);
 }
 

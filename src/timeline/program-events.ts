@@ -82,12 +82,7 @@ export function withConnection(lane: string, connection: string | undefined): st
 export const clusterLane = 'the cluster';
 
 export type ProgramActivity =
-  | LogEvent
-  | SourceEvent
-  | StateEvent
-  | TopologyEvent
-  | StepEvent
-  | TransactionEvent;
+  LogEvent | SourceEvent | StateEvent | TopologyEvent | StepEvent | TransactionEvent;
 
 export const statePrefix = 'dsys.state ';
 const lineLengthMax = 300;

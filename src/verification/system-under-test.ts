@@ -13,13 +13,7 @@ import type { Register } from './workloads/operations.ts';
 
 /** An action on a process. With `power-cut`, everything that is not synced is lost. */
 export type ProcessAction =
-  | 'kill'
-  | 'power-cut'
-  | 'stop'
-  | 'start'
-  | 'restart'
-  | 'pause'
-  | 'resume';
+  'kill' | 'power-cut' | 'stop' | 'start' | 'restart' | 'pause' | 'resume';
 
 /** The minimal interface for injecting faults: a set of nodes that can be broken, whatever they run. */
 export interface SystemUnderTest {

@@ -41,7 +41,7 @@ it('a lesson is taken with its buttons, and its task is checked', async () => {
   await click('Check my solution');
   await page.getByText('dsys learn who-leads --ui').waitFor();
   expect(errors).toEqual([]);
-  const exited = new Promise((resolve) => learning.once('exit', resolve));
+  const exited = new Promise((resolve) => learning.nodeChildProcess.once('exit', resolve));
   learning.kill('SIGINT');
   expect([await exited, lab.pids()]).toEqual([0, []]);
 });
@@ -105,7 +105,7 @@ it('shows both sides of a split, is solved without a terminal, and leads to the 
   const { json } = await lab.json(['learn']);
   expect(await page.locator('h1').innerText()).toBe(json.at('lessons', 5, 'title'));
   expect(errors).toEqual([]);
-  const exited = new Promise((resolve) => learning.once('exit', resolve));
+  const exited = new Promise((resolve) => learning.nodeChildProcess.once('exit', resolve));
   learning.kill('SIGINT');
   await exited;
   expect(lab.pids()).toEqual([]);

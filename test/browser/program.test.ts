@@ -32,7 +32,7 @@ it('shows a test while it runs', async () => {
   await page.getByRole('button', { name: 'Sequence' }).click();
   await page.getByText('echo_ok echo "hello').first().waitFor();
   expect(errors).toEqual([]);
-  const exited = new Promise((resolve) => running.once('exit', resolve));
+  const exited = new Promise((resolve) => running.nodeChildProcess.once('exit', resolve));
   running.kill('SIGINT');
   expect(await exited).toBe(130);
 });

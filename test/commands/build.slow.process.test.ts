@@ -34,7 +34,7 @@ afterAll(async () => {
 });
 
 const build = (...words: string[]) =>
-  execa(process.execPath, ['.build/run.js', '.build/build.ts', ...words], {
+  execa(process.execPath, ['.build/build.ts', ...words], {
     cwd,
     all: true,
     reject: false,
@@ -49,6 +49,15 @@ function edit(file: string, before: string, after: string): string {
   renameSync(path('edited'), path(file));
   return `${file}:${text.slice(0, text.indexOf(before)).split('\n').length}`;
 }
+
+it('refuses an older Node.js before it looks for the bundle', async () => {
+  const older = 'Object.defineProperty(process.versions, "node", { value: "24.9.0" })';
+  const words = ['--import', `data:text/javascript,${older}`, path('bin/dsys.js'), 'status'];
+  expect(await execa(process.execPath, words, { reject: false })).toMatchObject({
+    exitCode: 70,
+    stderr: expect.stringContaining('needs Node.js 26 or newer; this is 24.9.0'),
+  });
+});
 
 it('says that a clone is not built', async () => {
   const stderr = `✖ dsys is not built\n  → run npm ci in ${cwd}\n`;

@@ -48,7 +48,9 @@ test('Enter at the prompt of put asks again', async () => {
   running.stdout.on('data', (chunk) => (screen += chunk));
   await eventually(() => screen.includes('value of name'));
   running.stdin.write('\r');
-  await eventually(() => screen.includes("put name ''") || running.exitCode !== null);
+  await eventually(
+    () => screen.includes("put name ''") || running.nodeChildProcess.exitCode !== null,
+  );
   running.stdin.write('Alice\r');
   await running;
   expect((await run('get name')).stdout).toBe('Alice');

@@ -25,11 +25,8 @@ beforeEach(() => {
   );
   write('.build/install.js', readFileSync(new URL('.build/install.js', source), 'utf8'));
   write('bin/dsys.js', '#!/usr/bin/env node\nconsole.log("dsys ran")');
-  const mark = `(await import('node:fs')).writeFileSync('built', '');`;
-  write(
-    '.build/run.js',
-    `if (process.argv[2].includes('start')) console.log('started'); else ${mark}`,
-  );
+  write('.build/build.ts', `(await import('node:fs')).writeFileSync('built', '');`);
+  write('.build/start.ts', `console.log('started');`);
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 

@@ -32,7 +32,7 @@ export async function bundle(
     outfile,
     bundle: true,
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     format: 'esm',
     packages: 'external',
     logLevel: 'error',

@@ -78,7 +78,7 @@ async function startRecipe(recipe: string, flags: readonly string[]): Promise<Cl
   run.all.on('data', (chunk) => {
     output += chunk;
   });
-  await eventually(() => output.includes('is ready in') || run.exitCode !== null);
+  await eventually(() => output.includes('is ready in') || run.nodeChildProcess.exitCode !== null);
   expect(output).toContain('is ready in');
   return readCluster(clusterPaths('servers', lab.home));
 }

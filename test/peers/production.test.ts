@@ -150,7 +150,10 @@ test.each(loads)('%j asks on a terminal, and stops at no', async (words) => {
   const running = lab.startOnTerminal([...words, '--duration', '1s']);
   let screen = '';
   running.stdout.on('data', (chunk) => (screen += chunk));
-  await eventually(() => screen.includes('put load on cluster prod?') || running.exitCode !== null);
+  await eventually(
+    () =>
+      screen.includes('put load on cluster prod?') || running.nodeChildProcess.exitCode !== null,
+  );
   running.stdin.write('n\r');
   expect((await running).stdout).toContain('nothing was written');
   const confirmed = await runLongEnough((flags) =>

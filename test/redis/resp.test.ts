@@ -1,6 +1,6 @@
 // Tests the wire format of Redis.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encode, nullArray, type Reply, RequestReader } from '../../src/redis/resp.ts';
 
@@ -10,12 +10,12 @@ const requestsIn = (chunks: readonly (Buffer | string)[]) => {
 };
 
 describe('requests', () => {
-  it('are the same however they are divided into chunks', () => {
+  it('are the same however they are divided into chunks', async () => {
     const word = fc
       .uint8Array({ maxLength: 20 })
       .map((bytes) => Buffer.from(bytes).toString('latin1'));
     const commands = fc.array(fc.array(word, { minLength: 1, maxLength: 4 }), { maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(commands, fc.array(fc.nat(400)), (sent, cuts) => {
         const bytes = Buffer.from(sent.map((words) => encode(words, 2)).join(''), 'latin1');
         const places = [0, ...cuts.filter((at) => at < bytes.length), bytes.length];

@@ -38,7 +38,7 @@ export class JsonCursor {
     const { line } = this;
     const state = { depth: 0, isInString: false, isEscaped: false };
     let text = '';
-    for (let hasEnded = false; !hasEnded && this.#fill(); ) {
+    for (let hasEnded = false; !hasEnded && this.#fill();) {
       const start = this.#at;
       hasEnded = this.#advance(state);
       text += this.#piece.slice(start, this.#at);

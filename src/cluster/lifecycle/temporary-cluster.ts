@@ -10,7 +10,6 @@ import { type Cluster, readCluster } from '../cluster.ts';
 import { blockSize, randomBlock } from '../ports/port-blocks.ts';
 import { releasePorts } from '../ports/reservations.ts';
 import { type Reaper, spawnReaper } from '../processes/child-process.ts';
-import { assertNodeVersion } from '../processes/node-process.ts';
 import { serverNodes } from '../services/layout.ts';
 import { noProgress, type WaitProgress } from '../wait-until.ts';
 import { executePlan, type UpResult } from './up.ts';
@@ -69,7 +68,6 @@ export function planTemporaryCluster(
   config: ClusterConfig,
   { servesRedis, ...given }: Omit<TemporaryClusterOptions, 'progress'>,
 ): Promise<UpPlan> {
-  assertNodeVersion();
   const wanted = given.servers ? { ...config, nodes: serverNodes(given.servers).length } : config;
   const options = { ...given, wait: 'ready' } as const;
   const owner = clusterPaths(name, given.home).root;

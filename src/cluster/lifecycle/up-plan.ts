@@ -46,7 +46,7 @@ import {
   upOnFreePorts,
 } from '../processes/gateways.ts';
 import { bugOf, expectBug } from '../processes/known-bugs.ts';
-import { assertNodeVersion, liveProcess } from '../processes/node-process.ts';
+import { liveProcess } from '../processes/node-process.ts';
 import { recordedProcess } from '../processes/processes.ts';
 import { processOf } from '../processes/proxy-process.ts';
 import { namesAddresses } from '../services/placeholders.ts';
@@ -118,7 +118,6 @@ export async function nameAndConfig(
 
 /** Rejects if the cluster cannot be started. */
 export async function planUp(options: UpOptions): Promise<UpPlan> {
-  assertNodeVersion();
   if (options.bug !== undefined) expectBug(options.bug);
   const { name, config } = await nameAndConfig(options);
   const wanted = { ...config, ...given(options) };

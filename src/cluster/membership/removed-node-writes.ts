@@ -49,7 +49,7 @@ export async function sendRecovered(
   db: Pick<Db, 'handIn'>,
   writes: readonly TentativeWrite[],
 ): Promise<void> {
-  for (let next = 0; next < writes.length; ) {
+  for (let next = 0; next < writes.length;) {
     const batch: Promise<void>[] = [];
     for (let bytes = 0; batch.length < batchWrites && bytes < batchBytes; next++) {
       const write = writes[next];

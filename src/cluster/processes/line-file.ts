@@ -36,7 +36,7 @@ export class LineFile {
     this.#chars = 0;
     if (this.#failure !== null) return;
     try {
-      for (let at = 0; at < bytes.length; ) at += writeSync(this.#file, bytes, at);
+      for (let at = 0; at < bytes.length;) at += writeSync(this.#file, bytes, at);
     } catch (cause) {
       this.#failure = { cause };
     }

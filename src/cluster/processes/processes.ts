@@ -384,7 +384,7 @@ export class ProcessTree {
   members(table = new ProcessTable()): readonly ProcessEntry[] {
     const members = new Set<ProcessEntry>();
     // Repeat until nothing is added, because a child can have a lower pid than its parent.
-    for (let size = -1; size < members.size; ) {
+    for (let size = -1; size < members.size;) {
       size = members.size;
       for (const entry of table.entries.values()) {
         if (members.has(entry) || !this.#includes(entry, table)) continue;

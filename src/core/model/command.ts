@@ -224,12 +224,7 @@ export interface FeatureLevelRaisedCommand {
 }
 
 export type TransactionCommand =
-  | PrepareCommand
-  | ResolveCommand
-  | CommitCommand
-  | AbortCommand
-  | ForgetCommand
-  | RaiseCommand;
+  PrepareCommand | ResolveCommand | CommitCommand | AbortCommand | ForgetCommand | RaiseCommand;
 export type DataCommand =
   | WriteCommand
   | MergeCommand

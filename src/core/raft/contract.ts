@@ -161,8 +161,7 @@ export type ProposeRefusal =
   | { readonly kind: 'overloaded'; readonly uncommittedBytes: number };
 
 export type ProposeResult =
-  | { readonly kind: 'proposed'; readonly index: LogIndex; readonly term: Term }
-  | ProposeRefusal;
+  { readonly kind: 'proposed'; readonly index: LogIndex; readonly term: Term } | ProposeRefusal;
 
 /** Why the configuration was not changed. */
 export type ChangeRefusal =
@@ -197,8 +196,7 @@ export type ChangeRefusal =
   | { readonly kind: 'no-quorum'; readonly active: readonly NodeId[]; readonly needed: number };
 
 export type ChangeResult =
-  | { readonly kind: 'proposed'; readonly index: LogIndex; readonly term: Term }
-  | ChangeRefusal;
+  { readonly kind: 'proposed'; readonly index: LogIndex; readonly term: Term } | ChangeRefusal;
 
 export type ReadIndexResult =
   | { readonly kind: 'waiting'; readonly ticket: number }

@@ -431,7 +431,7 @@ export class Database implements Db {
 
   async #fetchConflicts(group: GroupId, options: ConflictOptions): Promise<Conflict[]> {
     const conflicts: Conflict[] = [];
-    for (let after: number | null = 0; after !== null; ) {
+    for (let after: number | null = 0; after !== null;) {
       const result = await this.#requests.run({ kind: 'conflicts', group, after }, options, readMs);
       const page: ResultOf<'conflicts'> = expectKind(result, 'conflicts');
       for (const { key, winner, loser, isOverwritten } of page.conflicts)

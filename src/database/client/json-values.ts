@@ -1,8 +1,6 @@
 // Stores objects and arrays as JSON, and gives results their method `json`. A value is refused if JSON would
 // drop or change a part of it, except for `toJSON` and undefined properties, which programs rely on.
 
-/// <reference lib="es2024.string" />
-
 import { argumentError, DsysError, errorMessage } from '../../foundation/errors.ts';
 import { ifPossible } from '../../foundation/if-possible.ts';
 import { tagOf, wrongArgument } from '../../foundation/input/arguments.ts';

@@ -131,7 +131,7 @@ export class RpcConnection {
     request: Request,
     { timeoutMs, token, needsLeader }: CallLimits,
   ): Promise<Response> {
-    const { promise, resolve, reject } = withResolvers<Response>();
+    const { promise, resolve, reject } = Promise.withResolvers<Response>();
     const stream = this.open(method, token, { onResponse: resolve, onEnd: reject }, needsLeader);
     const giveUp = () => reject(new RpcError('lost', 'no response in time'));
     const timer = setTimeout(giveUp, timeoutMs);
@@ -194,16 +194,6 @@ export class RpcConnection {
   #assertOpen(): void {
     if (this.#isClosed) throw new RpcError('unreachable', 'the client was closed');
   }
-}
-
-/** Promise.withResolvers, which Node 20 does not have. */
-function withResolvers<Value>() {
-  let resolve: (value: Value) => void = () => {};
-  let reject: (error: unknown) => void = () => {};
-  const promise = new Promise<Value>((...both) => {
-    [resolve, reject] = both;
-  });
-  return { promise, resolve, reject };
 }
 
 function credentialsOf(tls: EtcdAddress['tls'], host: string): ChannelCredentials {

@@ -10,14 +10,7 @@ import { linkState } from '../../foundation/faults/links.ts';
 import { type GroupView, withNamedLeader } from './group-views.ts';
 
 export type NodeState =
-  | 'starting'
-  | 'up'
-  | 'paused'
-  | 'suspect'
-  | 'unreachable'
-  | 'stopped'
-  | 'killed'
-  | 'crashed';
+  'starting' | 'up' | 'paused' | 'suspect' | 'unreachable' | 'stopped' | 'killed' | 'crashed';
 
 export interface ReachabilityFacts {
   readonly nodes: readonly { readonly name: string; readonly state: NodeState }[];

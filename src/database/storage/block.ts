@@ -97,7 +97,7 @@ export function decodeBlock(file: Buffer, at: number): Block | null {
 /** Returns null if the lengths of the records are wrong. */
 export function recordsOf(body: Buffer): Buffer[] | null {
   const records: Buffer[] = [];
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     if (at + 4 > body.length) return null;
     const end = at + 4 + body.readUInt32LE(at);
     if (end > body.length) return null;
@@ -116,7 +116,7 @@ export function findBlock(
   from: number,
   isMatch: (block: Block) => boolean,
 ): number | null {
-  for (let at = file.indexOf(blockMagicBytes, from); at >= 0; ) {
+  for (let at = file.indexOf(blockMagicBytes, from); at >= 0;) {
     const block = decodeBlock(file, at);
     if (block !== null && isMatch(block)) return at;
     at = file.indexOf(blockMagicBytes, at + 1);

@@ -240,7 +240,7 @@ export class StorageEngine {
   }
 
   async *#groupRanges(): AsyncGenerator<Range> {
-    for (let gte = pointKey(controlGroup); ; ) {
+    for (let gte = pointKey(controlGroup); ;) {
       const [key] = await this.#level.keys({ gte, lt: logMarkKey, limit: 1 }).all();
       if (key === undefined) break;
       const range = rangeOf(groupId(key.readUInt32BE(0)));
@@ -253,7 +253,7 @@ export class StorageEngine {
   async *#values(range: Range): AsyncGenerator<Buffer[]> {
     const iterator = this.#level.values({ ...valuesOnly, ...range });
     try {
-      for (let values = await iterator.nextv(rowsPerRead); values.length > 0; ) {
+      for (let values = await iterator.nextv(rowsPerRead); values.length > 0;) {
         yield values;
         values = await iterator.nextv(rowsPerRead);
       }

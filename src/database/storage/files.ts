@@ -121,13 +121,13 @@ class SyncedFile implements DurableFile {
 }
 
 function writeAllSync({ fd }: FileHandle, bytes: Uint8Array, position: number): void {
-  for (let done = 0; done < bytes.length; )
+  for (let done = 0; done < bytes.length;)
     done += writeSync(fd, bytes, done, bytes.length - done, position + done);
 }
 
 /** Loops, because a single write may write only a part of the bytes. */
 async function writeAll(handle: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
-  for (let done = 0; done < bytes.length; ) {
+  for (let done = 0; done < bytes.length;) {
     const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, position + done);
     done += bytesWritten;
   }

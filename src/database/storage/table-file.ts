@@ -184,7 +184,7 @@ export function forEachValue(
 function sink(cursors: TableCursor[]): void {
   const first = cursors[0] as TableCursor;
   let at = 0;
-  for (let next = cursors[1]; next !== undefined && compare(next, first) < 0; ) {
+  for (let next = cursors[1]; next !== undefined && compare(next, first) < 0;) {
     cursors[at] = next;
     at += 1;
     next = cursors[at + 1];

@@ -17,11 +17,7 @@ import { allClusters, type Cluster, damagedClusters, readCluster } from '../../c
 import { blockPorts, busyPorts, defaultBasePort } from '../../cluster/ports/port-blocks.ts';
 import { occupantText, portOccupant } from '../../cluster/ports/port-occupant.ts';
 import { runProgram } from '../../cluster/processes/child-process.ts';
-import {
-  isNodeVersionSupported,
-  liveProcess,
-  nodeVersionFix,
-} from '../../cluster/processes/node-process.ts';
+import { liveProcess } from '../../cluster/processes/node-process.ts';
 import { clusterList } from '../../cluster/status/probe.ts';
 import { recoverySteps } from '../../cluster/status/recovery.ts';
 import type { ClusterReport } from '../../cluster/status/report.ts';
@@ -73,7 +69,6 @@ const transactionMsMax = 5000;
 /** Runs all checks; one that throws has failed. */
 export async function runDoctor(): Promise<CheckResult[]> {
   const checks: Readonly<Record<string, Check>> = {
-    'node version': nodeVersion,
     'DSYS_HOME writable': homeWritable,
     'disk sync': diskSync,
     'disk space': diskSpace,
@@ -97,16 +92,6 @@ async function guarded(name: string, check: Check): Promise<CheckResult> {
     const found = errorMessage(cause);
     return { name, verdict: 'fail', found, fix: advice`fix this, then run ${dsys`doctor`} again` };
   }
-}
-
-export function nodeVersion(node = process.versions.node): CheckResult {
-  const fits = isNodeVersionSupported(node);
-  const check = result({ name: 'node version', fits, found: `v${node}`, fix: nodeVersionFix });
-  // The official builds of earlier versions lack Maglev, the compiler that makes new code fast sooner.
-  const isSlower = fits && Number.parseInt(node, 10) < 24;
-  return isSlower
-    ? { ...check, fix: 'a new cluster is up to a quarter faster on Node.js 24' }
-    : check;
 }
 
 /** Nodes inherit the limit of the command that starts them, and need a descriptor for each client. */

@@ -16,9 +16,6 @@ interface Starter {
   readonly sampleOf?: string;
 }
 
-/** Node.js 22.18 and later run TypeScript themselves. */
-const runsTypeScript = 'typescript' in process.features && Boolean(process.features.typescript);
-
 function courseFiles(language: string, extension: string): readonly string[] {
   const stages = [1, 2, 3, 4, 5, 6].map((number) => `stage${number}`);
   return ['node', ...stages, 'bugs', 'main'].map(
@@ -28,13 +25,7 @@ function courseFiles(language: string, extension: string): readonly string[] {
 
 const starters = {
   js: { files: ['node.mjs'], build: null, command: ['node', 'node.mjs'] },
-  ts: runsTypeScript
-    ? { files: ['node.mts'], build: null, command: ['node', 'node.mts'] }
-    : {
-        files: ['node.mts'],
-        build: 'npx --yes esbuild node.mts --outfile=build/node.mjs',
-        command: ['node', 'build/node.mjs'],
-      },
+  ts: { files: ['node.mts'], build: null, command: ['node', 'node.mts'] },
   python: { files: ['node.py'], build: null, command: ['python3', 'node.py'] },
   go: { files: ['node.go'], build: 'go build node.go', command: ['./node'] },
   rust: {

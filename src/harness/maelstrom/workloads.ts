@@ -322,7 +322,7 @@ async function pollToEnd(
 ): Promise<Polled> {
   const all = new Map<string, NonNullable<Polled[string]>>();
   const open = new Map([...highest.keys()].map((key) => [key, { from: 0n, emptyPolls: 0 }]));
-  for (let left = sent; open.size > 0 && left >= 0; ) {
+  for (let left = sent; open.size > 0 && left >= 0;) {
     const found = await poll(
       client,
       Object.fromEntries([...open].map(([key, { from }]) => [key, toOffset(from)])),

@@ -52,7 +52,7 @@ export function serveEtcdCalls(node: string, target: Destination, losses: Losses
   return createServer({ noDelay: true, pauseOnConnect: true }, async (socket) => {
     socket.on('error', () => socket.destroy());
     if (await isFromOwner(socket))
-      socket.once('data', (bytes) => onGreeting(socket, bytes)).resume();
+      socket.once('data', (bytes: Buffer) => onGreeting(socket, bytes)).resume();
     else socket.destroy();
   }).listen(0, loopback);
 }

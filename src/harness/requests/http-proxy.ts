@@ -116,7 +116,7 @@ function withoutHttp2Offer(bytes: Buffer): Buffer {
 
 function readMessage(socket: Socket, reader: HttpReader, bytesMax: number): Promise<Reply> {
   return new Promise<Reply>((resolve) => {
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       const message = reader.push(bytes);
       if (message !== null || socket.bytesRead > bytesMax) resolve(message ?? 'timeout');
     });

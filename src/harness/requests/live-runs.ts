@@ -6,7 +6,6 @@
 //   confirm    the same                                                       after their whole time
 
 import { assertNotInterrupted } from '../../cluster/wait-until.ts';
-import { groupBy } from '../../foundation/arrays.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { identifyRows, netChanges, subjectOf } from '../../verification/effects/changes.ts';
 import { RowSecurity } from '../../verification/postgres/row-security.ts';
@@ -437,7 +436,7 @@ function findBackgroundTables(
   const listSubjects = (writes: readonly TimedWrite[] = []) =>
     writes.flatMap((write) => netChanges([write])).map(subjectOf);
   const subjects = new Set(listSubjects(idle));
-  const byTable = groupBy([...ofRequests, ...late], ({ table }) => table);
+  const byTable = Map.groupBy([...ofRequests, ...late], ({ table }) => table);
   const tables = new Set(idle.map(({ table }) => table));
   // Without an undo, later runs would not find a row that a request has deleted or updated. The versions of a
   // row without a key cannot be told from other rows, so there only a delete counts.

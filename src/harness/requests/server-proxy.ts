@@ -64,7 +64,7 @@ export class ServerProxy {
 
   /** Answers the requests for encryption that precede the startup message. */
   async #negotiate(socket: Socket): Promise<Socket> {
-    for (let client = socket; ; ) {
+    for (let client = socket; ;) {
       await once(client, 'readable');
       const bytes: Buffer | null = client.read();
       const kind = bytes && openingIn(bytes)?.kind;

@@ -1,7 +1,6 @@
 // Turns writes of the log into SQL that takes them back, or makes them again. It touches only their rows, so
 // its cost does not depend on the size of the database. Triggers and foreign keys are off in dsys's sessions.
 
-import { groupBy } from '../../foundation/arrays.ts';
 import { countVersions, type Row, type Write } from '../../verification/effects/changes.ts';
 import { messageTable, unknownRow } from '../../verification/postgres/decoding.ts';
 import type { StoredTable } from '../../verification/postgres/write-log.ts';
@@ -27,7 +26,10 @@ export function formatUndo(
   const reversed = undone.map((write) => ({ ...write, before: write.after, after: write.before }));
   const writes = [...reversed, ...redone].filter(({ table }) => !table.endsWith(messageTable));
   const texts = new Map<string, string>();
-  for (const all of groupBy(writes, ({ table, partition }) => `${table} ${partition}`).values()) {
+  for (const all of Map.groupBy(
+    writes,
+    ({ table, partition }) => `${table} ${partition}`,
+  ).values()) {
     const table = findTable(all[0] as Write);
     if (!table?.storedColumns || !all.every(hasRows)) return null;
     const versions = countVersions(all);

@@ -237,7 +237,7 @@ function findCycle(services: readonly Service[]): readonly string[] | null {
   const started = startOrder({ services }).flat();
   const waiting = services.filter((service) => !started.includes(service));
   const path: string[] = [];
-  for (let next = waiting[0]; next !== undefined; ) {
+  for (let next = waiting[0]; next !== undefined;) {
     const { name, dependsOn } = next;
     if (path.includes(name)) return [...path.slice(path.indexOf(name)), name];
     path.push(name);

@@ -252,13 +252,7 @@ export interface ClusterStatus extends HealthReport {
 }
 
 export type ClientFault =
-  | 'refuse'
-  | 'reset'
-  | 'ignore'
-  | 'slow'
-  | 'lose'
-  | 'half-open'
-  | 'readonly';
+  'refuse' | 'reset' | 'ignore' | 'slow' | 'lose' | 'half-open' | 'readonly';
 
 /**
  * Options for faults of clusters behind a proxy (docs/guide/proxy.md). Sizes are bytes, or strings such as

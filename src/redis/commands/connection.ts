@@ -31,7 +31,7 @@ import { assertDatabase } from './keys.ts';
 const hello = keyless(-1, (_, [version, ...words], client) => {
   const protocol = version === undefined ? client.protocol : protocolOf(version);
   let { name } = client;
-  for (const options = new Options(words); options.left > 0; ) {
+  for (const options = new Options(words); options.left > 0;) {
     if (options.take('AUTH', 2)) authenticate([options.word(), options.word()]);
     else if (options.take('SETNAME', 1)) name = clientName(options.word());
     else throw new RedisError(`ERR Syntax error in HELLO option '${options.word()}'`);

@@ -108,7 +108,7 @@ const lpos = reads(-3, (space, [key, element, ...words]) => {
   let rank = 1;
   let lengthMax = 0;
   let count: number | null = null;
-  for (const options = new Options(words); options.left > 0; ) {
+  for (const options = new Options(words); options.left > 0;) {
     if (options.take('RANK')) rank = rankOf(options.word());
     else if (options.take('COUNT')) count = atLeast(0, options.word(), "COUNT can't be negative");
     else if (options.take('MAXLEN'))

@@ -95,7 +95,7 @@ const kill = keyless(2, () => ({ error: 'NOTBUSY No scripts in execution right n
 const listLibraries = keyless(-2, (_, [, ...words], { shared }) => {
   let hasCode = false;
   let pattern = patternOf('*');
-  for (const options = new Options(words); options.left > 0; ) {
+  for (const options = new Options(words); options.left > 0;) {
     if (options.take('WITHCODE')) hasCode = true;
     else if (options.take('LIBRARYNAME')) pattern = patternOf(options.word());
     else throw new RedisError(`ERR Unknown argument ${options.word()}`);

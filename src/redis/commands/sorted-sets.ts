@@ -173,7 +173,7 @@ function select(
   let hasScores = false;
   let offset = 0;
   let count = -1;
-  for (const options = new Options(words); options.left > 0; ) {
+  for (const options = new Options(words); options.left > 0;) {
     if (!form.isStored && options.take('WITHSCORES')) hasScores = true;
     else if (options.take('LIMIT', 2))
       [offset, count] = [integerOf(options.word()), integerOf(options.word())];

@@ -20,7 +20,7 @@ const integerSizes = [
 /** How many of the first `count` entries lie in whole blocks, which is how many `~` may trim. */
 export function inWholeBlocks({ entries }: Stream, count: number): number {
   if (count >= entries.length) return entries.length;
-  for (let start = 0; ; ) {
+  for (let start = 0; ;) {
     const candidates = entries.slice(start, Math.min(start + blockEntries, count) + 1);
     const length = blockLength(candidates);
     if (length === candidates.length) return start;

@@ -321,7 +321,7 @@ const xclaim = writes(-6, (space, [key, name, consumer, idle, ...words]) => {
   const wanted: Claim = { consumer, idleMsMin: numberOf(idle, 'min-idle-time'), at: space.now };
   const firstOption = words.findIndex((word) => parseId(word) === null);
   const ids = firstOption < 0 ? words : words.slice(0, firstOption);
-  for (const options = new Options(words.slice(ids.length)); options.left > 0; ) {
+  for (const options = new Options(words.slice(ids.length)); options.left > 0;) {
     if (options.take('FORCE')) wanted.isForced = true;
     else if (options.take('JUSTID')) wanted.isIdOnly = true;
     else if (options.take('IDLE', 1))
@@ -345,7 +345,7 @@ const xautoclaim = writes(-6, (space, [key, name, consumer, idle, from, ...words
   const wanted: Claim = { consumer, idleMsMin, at: space.now };
   const first = boundOf(from, 'start');
   let count = 100;
-  for (const options = new Options(words); options.left > 0; ) {
+  for (const options = new Options(words); options.left > 0;) {
     if (options.take('COUNT')) count = atLeast(1, options.word(), 'COUNT must be > 0');
     else if (options.take('JUSTID')) wanted.isIdOnly = true;
     else throw syntaxError();
@@ -374,7 +374,7 @@ function unknownOption(command: string, subcommand: string): RedisError {
 function groupOptionsOf(subcommand: string, words: Words) {
   let mayCreate = false;
   let read = unknown;
-  for (const options = new Options(words); options.left > 0; ) {
+  for (const options = new Options(words); options.left > 0;) {
     if (subcommand.toLowerCase() === 'create' && options.take('MKSTREAM')) mayCreate = true;
     else if (options.take('ENTRIESREAD', 1)) read = integerOf(options.word());
     else throw unknownOption('XGROUP', subcommand);

@@ -167,7 +167,7 @@ const xsetid = writes(-3, (space, [key, word, ...words]) => {
     new RedisError(`ERR The ${what} specified in XSETID is smaller than the ${than}`);
   let added: number | undefined;
   let deletedIdMax = 0n;
-  for (const options = new Options(words); options.left > 0; ) {
+  for (const options = new Options(words); options.left > 0;) {
     if (options.take('ENTRIESADDED')) added = integerOf(options.word());
     else if (options.take('MAXDELETEDID')) deletedIdMax = idOf(options.word());
     else throw syntaxError();

@@ -91,7 +91,7 @@ interface Assignment {
 
 export function assignmentOf([, text = '', ...words]: Words): Assignment {
   const wanted: Assignment = { text, expiry: null };
-  for (const options = new Options(words); options.left > 0; ) {
+  for (const options = new Options(words); options.left > 0;) {
     const condition = options.takeAny('NX', 'XX', 'IFEQ');
     if (condition !== undefined) {
       wanted.condition ??= condition;
@@ -142,7 +142,7 @@ function setter(name: string, arity: number, parse: (args: Words) => Assignment)
 
 const getex = writes(-2, (space, [key, ...words]) => {
   let expiry: Expiry = null;
-  for (const options = new Options(words); options.left > 0; )
+  for (const options = new Options(words); options.left > 0;)
     expiry = takeExpiry(options, expiry, 'PERSIST');
   const text = space.find(key, 'string');
   if (text === null || expiry === null) return text;

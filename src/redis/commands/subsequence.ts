@@ -25,7 +25,7 @@ function matchesOf(a: string, b: string): Match[] {
       lengths[i * b.length + j] =
         a[i] === b[j] ? upTo(i - 1, j - 1) + 1 : Math.max(upTo(i - 1, j), upTo(i, j - 1));
   const matches: Match[] = [];
-  for (let i = a.length - 1, j = b.length - 1; i >= 0 && j >= 0; ) {
+  for (let i = a.length - 1, j = b.length - 1; i >= 0 && j >= 0;) {
     const last = i;
     while (i >= 0 && a[i] === b[j]) [i, j] = [i - 1, j - 1];
     if (i < last) matches.push({ starts: [i + 1, j + 1], text: a.slice(i + 1, last + 1) });
@@ -48,7 +48,7 @@ export const lcs = reads(
     const b = stringAt(space, second);
     const wanted = new Set<string>();
     let lengthMin = 0;
-    for (const options = new Options(words); options.left > 0; ) {
+    for (const options = new Options(words); options.left > 0;) {
       if (options.take('MINMATCHLEN')) lengthMin = integerOf(options.word());
       else wanted.add(oneOf(options.word(), 'LEN', 'IDX', 'WITHMATCHLEN'));
     }

@@ -9,7 +9,7 @@ export function editSections(
   edit: (id: number, content: Uint8Array) => Uint8Array,
 ): Uint8Array {
   const parts = [module.subarray(0, headerBytes)];
-  for (const reader = new Reader(module.subarray(headerBytes)); !reader.isAtEnd; ) {
+  for (const reader = new Reader(module.subarray(headerBytes)); !reader.isAtEnd;) {
     const id = reader.byte();
     parts.push(Uint8Array.of(id), sized(edit(id, reader.take(reader.integer()))));
   }

@@ -108,7 +108,7 @@ interface PageRange {
 /** Splits a range of a file at the boundaries of pages. */
 export function pagesOf(start: number, end: number): readonly PageRange[] {
   const ranges: PageRange[] = [];
-  for (let from = start; from < end; ) {
+  for (let from = start; from < end;) {
     const page = Math.floor(from / pageBytes);
     const to = Math.min(end, (page + 1) * pageBytes);
     ranges.push({ page, from, to });

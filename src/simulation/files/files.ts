@@ -125,12 +125,7 @@ function promiseForm(name: string, start: FileFunction): Replacement {
     const result = await mount.runAsync(start(mount.calls, ...given));
     return name === 'open' ? new FileHandle(mount, result as number) : result;
   };
-  return ({ guest }, ...given: unknown[]) => {
-    // Node.js 20 reads modules on another thread, which would take real time.
-    if (name === 'readFile' && isCalledByNode())
-      return outside(async () => fs.readFileSync(given[0] as URL));
-    return run(expectMount(guest, `fs.promises.${name}`), given);
-  };
+  return ({ guest }, ...given: unknown[]) => run(expectMount(guest, `fs.promises.${name}`), given);
 }
 
 function existsWithCallback({ guest }: Call, ...all: unknown[]): void {
@@ -186,7 +181,7 @@ function guardRealFiles(): void {
   const changes = /^(write|copy|cp|rm|mk|rename|(un|sym)?link|[fl]?(chmod|chown|utimes|truncate))/;
   for (const name of Object.keys(binding).filter((each) => changes.test(each)))
     replace(binding, { [name]: refuse });
-  // Node.js 26 also has jobs, which open, read or write, and close a file in one step.
+  // Node.js also has jobs, which open, read or write, and close a file in one step.
   for (const name of Object.keys(binding).filter((each) => each.endsWith('Job')))
     replace(Reflect.get(binding, name).prototype, { run: refuse });
   replace(binding, {

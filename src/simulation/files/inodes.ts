@@ -96,7 +96,7 @@ export class Inodes {
     const trail: { readonly name: string; readonly directory: Directory }[] = [];
     const remaining = namesIn(path);
     let endsInSlash = path.endsWith('/');
-    for (let symlinks = 0; ; ) {
+    for (let symlinks = 0; ;) {
       const name = remaining.shift() ?? '.';
       if (name === '..') trail.pop();
       const parent = trail.at(-1)?.directory ?? this.root;

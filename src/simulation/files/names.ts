@@ -10,7 +10,7 @@ export function nameOfBytes(given: Uint8Array): string {
   const bytes = Buffer.from(given);
   if (isUtf8(bytes)) return bytes.toString();
   let name = '';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = [1, 2, 3, 4].find((each) => isUtf8(bytes.subarray(at, at + each)));
     name +=
       length === undefined

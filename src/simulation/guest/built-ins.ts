@@ -1,4 +1,4 @@
-// Every built-in module and global of Node.js 20 to 26, and what it is to a guest:
+// Every built-in module and global of Node.js, and what it is to a guest:
 //
 //   pure       It depends only on its arguments, on simulated functions, or on fixed facts about the machine.
 //   simulated  dsys replaces it, or the functions in which it ends.

@@ -144,7 +144,7 @@ export class Scheduler {
     const last = heap.pop();
     if (first === undefined || last === undefined)
       throw new RangeError('nothing is left to happen');
-    for (let at = 0; at < heap.length; ) {
+    for (let at = 0; at < heap.length;) {
       const left = 2 * at + 1;
       const child = isBefore(heap[left + 1], heap[left]) ? left + 1 : left;
       const sinks = isBefore(heap[child], last);

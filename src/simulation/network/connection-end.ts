@@ -73,11 +73,6 @@ export class ConnectionEnd implements Endpoint {
     return this.#readBytes + this.#receivedBytes;
   }
 
-  /** True if a reset is all that is left to read. */
-  get isAtReset(): boolean {
-    return this.#error === 'ECONNRESET' && this.#receivedBytes === 0;
-  }
-
   get isFull(): boolean {
     return this.#receivedBytes >= bufferBytes;
   }

@@ -80,7 +80,7 @@ export class Backend {
     this.#pid = pid;
     this.#seed = seed;
     this.#socket = connect(socketPath)
-      .on('data', (bytes) => this.#onData(bytes))
+      .on('data', (bytes: Buffer) => this.#onData(bytes))
       // An error is followed by `close`.
       .on('error', () => undefined)
       .on('close', () => this.#turn?.resolve(null));

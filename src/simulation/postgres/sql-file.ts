@@ -89,7 +89,7 @@ function createDataFilter(): (line: string) => boolean {
 /** Returns what closes the quote that is open at the end of the line. A doubled quote closes and opens it. */
 function findOpenQuote(line: string, atStart: string | null): string | null {
   const opening = /--|['"]|(?<![\w$])\$([A-Za-z_]\w*)?\$/g;
-  for (let quote = atStart; ; ) {
+  for (let quote = atStart; ;) {
     if (quote !== null) {
       const end = line.indexOf(quote, opening.lastIndex);
       if (end < 0) return quote;

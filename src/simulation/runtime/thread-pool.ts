@@ -36,12 +36,10 @@ export function withCallback({ guest, real }: Call, ...given: unknown[]): unknow
   const callback = given.at(-1);
   if (typeof callback !== 'function') return real(...given);
   const start = (): Promise<unknown[]> => {
-    let done = (_: unknown[]): void => undefined;
+    const { promise, resolve } = Promise.withResolvers<unknown[]>();
     // Call the real function outside the promise, because invalid arguments must throw synchronously.
-    real(...given.slice(0, -1), (...results: unknown[]) => done(results));
-    return new Promise((resolve) => {
-      done = resolve;
-    });
+    real(...given.slice(0, -1), (...results: unknown[]) => resolve(results));
+    return promise;
   };
   return void guest.waitFor(start).then((results) => process.nextTick(callback, ...results));
 }

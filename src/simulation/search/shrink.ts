@@ -51,7 +51,7 @@ export async function shrink<Plan>(
       return true;
     },
   };
-  for (let before: Plan | undefined; before !== shrinker.plan; ) {
+  for (let before: Plan | undefined; before !== shrinker.plan;) {
     before = shrinker.plan;
     for (const reduce of reducers) await reduce(shrinker);
   }
@@ -77,7 +77,7 @@ export async function minimize<Item>(
 ): Promise<readonly Item[]> {
   if (items.length === 0 || (await fails([]))) return [];
   let left = items;
-  for (let size = Math.ceil(left.length / 2); size >= 1; ) {
+  for (let size = Math.ceil(left.length / 2); size >= 1;) {
     const before = left.length;
     left = await withoutPieces(left, size, fails);
     if (size === 1 && left.length === before) break;

@@ -28,17 +28,17 @@ function replaceCalendar(): void {
   const withDate = (format: AnyFunction) => (date?: unknown) =>
     format(date === undefined ? currentGuest()?.wallMs() : date);
   wrapGetter(prototype, 'format', (format) => withDate(format as AnyFunction));
-  const temporal = Reflect.get(globalThis, 'Temporal');
-  if (temporal === undefined) return;
-  const instant = ({ guest }: Call) => temporal.Instant.fromEpochMilliseconds(guest.wallMs());
-  const zoned = (call: Call, zone: unknown = temporal.Now.timeZoneId()) =>
+  // Some distributions build Node.js without it.
+  if (typeof Temporal === 'undefined') return;
+  const instant = ({ guest }: Call) => Temporal.Instant.fromEpochMilliseconds(guest.wallMs());
+  const zoned = (call: Call, zone: Temporal.TimeZoneLike = Temporal.Now.timeZoneId()) =>
     instant(call).toZonedDateTimeISO(zone);
-  replace(temporal.Now, {
+  replace(Temporal.Now, {
     instant,
     zonedDateTimeISO: zoned,
-    plainDateTimeISO: (call, zone: unknown) => zoned(call, zone).toPlainDateTime(),
-    plainDateISO: (call, zone: unknown) => zoned(call, zone).toPlainDate(),
-    plainTimeISO: (call, zone: unknown) => zoned(call, zone).toPlainTime(),
+    plainDateTimeISO: (call, zone?: Temporal.TimeZoneLike) => zoned(call, zone).toPlainDateTime(),
+    plainDateISO: (call, zone?: Temporal.TimeZoneLike) => zoned(call, zone).toPlainDate(),
+    plainTimeISO: (call, zone?: Temporal.TimeZoneLike) => zoned(call, zone).toPlainTime(),
   });
 }
 

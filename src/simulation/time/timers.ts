@@ -21,11 +21,6 @@ export function replaceTimers(): void {
       clearInterval: clear,
       clearImmediate: clearSoon,
     });
-  replace(timers, {
-    active: (call, item: Enrolled) => activate(call, item)?.ref(),
-    _unrefActive: (call, item: Enrolled) => activate(call, item)?.unref(),
-    unenroll,
-  });
   replace(promises, {
     setTimeout: (call, ms: unknown, value: unknown, options?: Abortable) =>
       wait(call.guest, { ms, value, options }, () => call.real(ms, value, options)),
@@ -223,37 +218,6 @@ function clear({ guest, real }: Call, timer: unknown): void {
 function clearSoon({ real }: Call, timer: unknown): void {
   if (timer instanceof Timer) timer.close();
   else if ('_onImmediate' in Object(timer)) real(timer);
-}
-
-/** An object that the deprecated `timers.enroll` has turned into a timer, up to Node.js 22. */
-interface Enrolled {
-  readonly _idleTimeout?: number;
-  _onTimeout?(): void;
-}
-
-const enrolled = new WeakMap<Enrolled, Timeout>();
-
-function activate({ guest, real }: Call, item: Enrolled): Timeout | undefined {
-  // Call the real function with an empty object, which only emits its deprecation warning.
-  real({});
-  if (item instanceof Timeout) return item.refresh();
-  const { _idleTimeout: ms = -1 } = item;
-  if (ms < 0) return undefined;
-  enrolled.get(item)?.close();
-  const timer = new Timeout(guest, () => item._onTimeout?.(), [], delayOf(ms), false);
-  enrolled.set(item, timer);
-  Object.assign(item, {
-    _idleStart: timer._idleStart,
-    _idleNext: item,
-    _idlePrev: item,
-    _destroyed: false,
-  });
-  return timer;
-}
-
-function unenroll({ real }: Call, item: Enrolled): void {
-  (item instanceof Timeout ? item : enrolled.get(item))?.close();
-  real(item);
 }
 
 function checked({ real }: Call, callback: unknown): AnyFunction {

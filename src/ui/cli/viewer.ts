@@ -130,6 +130,7 @@ async function openBrowser(url: string, output: Output): Promise<void> {
   const program = process.platform === 'darwin' ? 'open' : 'xdg-open';
   const { execa } = await import('execa');
   const browser = execa(program, [file], { detached: true, stdio: 'ignore', reject: false });
-  browser.once('error', () => output.note(`! cannot open a browser: ${program} is missing`));
-  browser.unref();
+  browser.nodeChildProcess
+    .once('error', () => output.note(`! cannot open a browser: ${program} is missing`))
+    .unref();
 }

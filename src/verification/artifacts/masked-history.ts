@@ -109,7 +109,7 @@ class HistoryMasker {
   /** Splits a text into known pieces, longest first. A remainder that nobody wrote stays in one piece. */
   #split(text: string): readonly string[] {
     const pieces: string[] = [];
-    for (let at = 0; at < text.length; ) {
+    for (let at = 0; at < text.length;) {
       const known = this.#pieceLengths.find((size) => this.#pieces.has(text.slice(at, at + size)));
       const end = at + (known ?? text.length);
       pieces.push(text.slice(at, end));

@@ -213,7 +213,7 @@ export function findSecretItems(name: string, text: string, start: number): read
   const items: Span[] = [];
   listStart.lastIndex = start;
   if (!listStart.test(text)) return items;
-  for (let at = listStart.lastIndex; ; ) {
+  for (let at = listStart.lastIndex; ;) {
     listGap.lastIndex = at;
     if (listGap.test(text)) {
       at = listGap.lastIndex;

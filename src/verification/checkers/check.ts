@@ -1,7 +1,6 @@
 // Checks a history: detects its workload, unless a model is given, and runs the checker for that
 // workload. Only a history in which operations completed, and that was read as a whole, is valid.
 
-import { groupBy } from '../../foundation/arrays.ts';
 import { coverageOf, readsAfterWrite } from './coverage.ts';
 import { type Evidence, noEvidence, omissionReasons, withNothingChecked } from './evidence.ts';
 import {
@@ -363,7 +362,7 @@ interface ConvergenceCase {
 
 export function checkConvergence({ replicas, atTheEnd }: ConvergenceCase): CheckerResult {
   const about = { model: 'convergence', operations: replicas.length };
-  const groups = groupBy(replicas, ({ group }) => group);
+  const groups = Map.groupBy(replicas, ({ group }) => group);
   const anomalies = [...groups.values()].flatMap((group) => [
     ...diverged(group),
     ...(atTheEnd ? behind(group) : []),

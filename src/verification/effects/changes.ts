@@ -1,8 +1,6 @@
 // The effect of a request on stored data: the rows that it has inserted and deleted, and the cells that it
 // has changed. An effect depends only on the data before and after, not on the writes in between.
 
-import { groupBy } from '../../foundation/arrays.ts';
-
 /** The text of each column that is not null. Numbers stay text, so they are exact. */
 export type Row = Readonly<Record<string, string>>;
 
@@ -47,14 +45,14 @@ interface Surplus {
 }
 
 export function netChanges(writes: readonly Write[]): readonly Change[] {
-  return [...groupBy(writes, ({ table }) => table).values()].flatMap((all) => {
+  return [...Map.groupBy(writes, ({ table }) => table).values()].flatMap((all) => {
     const { table, keyColumns } = all[0] as Write;
     const keyOf = (row: Row): Row => pickKey(row, keyColumns);
     const truncatedAt = new Map<string, number>();
     for (const [at, { before, after, partition = '' }] of all.entries())
       if (before === null && after === null) truncatedAt.set(partition, at);
     const lasting = all.filter(({ partition = '' }, at) => at > (truncatedAt.get(partition) ?? -1));
-    const rows = groupBy(countVersions(lasting), ({ row }) => JSON.stringify(keyOf(row)));
+    const rows = Map.groupBy(countVersions(lasting), ({ row }) => JSON.stringify(keyOf(row)));
     return [
       ...Array.from(truncatedAt.keys(), (partition): Change => {
         return { kind: 'delete', table, key: partition === '' ? {} : { partition }, values: {} };

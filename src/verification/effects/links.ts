@@ -2,7 +2,6 @@
 // row, and a mail has the token that was stored. This counts such links within one effect.
 
 import querystring from 'node:querystring';
-import { groupBy } from '../../foundation/arrays.ts';
 import { textTuning } from '../requests/tuning.ts';
 import { placeOf } from './changes.ts';
 
@@ -40,9 +39,9 @@ export function countLinks(values: readonly GeneratedValue[]): ReadonlyMap<strin
       for (const found of findSources(text))
         targets.set(found, (targets.get(found) ?? new Set<string>()).add(placeOf(each)));
   const links = new Map<string, Link>();
-  for (const [place, ofPlace] of groupBy(sources, placeOf)) {
+  for (const [place, ofPlace] of Map.groupBy(sources, placeOf)) {
     const { table, column } = ofPlace[0] as GeneratedValue;
-    for (const [value, { length }] of groupBy(ofPlace, (each) => trim(each.value)))
+    for (const [value, { length }] of Map.groupBy(ofPlace, (each) => trim(each.value)))
       for (const target of targets.get(value) ?? []) {
         const key = `${place} ${target}`;
         const { count = 0, cells = 0 } = links.get(key) ?? {};

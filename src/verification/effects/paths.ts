@@ -5,8 +5,6 @@
 //   lines.5f3a.sku     lines.c410.sku     lines.*.sku, as often as it occurs
 //   meta.sum           meta.sum, meta.x   meta.sum, but not meta.x
 
-import { groupBy } from '../../foundation/arrays.ts';
-
 type Path = readonly string[];
 
 /** Stands for the end of a path. No key has a dot. */
@@ -36,7 +34,7 @@ export class PathMask {
   #learn(runs: readonly (readonly Path[])[], parent: Path): void {
     const name = parent.join('.');
     const byKey = runs.map((paths) =>
-      groupBy(paths, (path) => this.#mask(name, path[parent.length] ?? end)),
+      Map.groupBy(paths, (path) => this.#mask(name, path[parent.length] ?? end)),
     );
     const keys = [...new Set(byKey.flatMap((each) => [...each.keys()]))];
     const shared = new Set(keys.filter((key) => byKey.every((each) => each.has(key))));

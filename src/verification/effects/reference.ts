@@ -12,7 +12,6 @@
 //
 // Whatever is left out, of the reference or of an effect that is compared with it, is named in `masks`.
 
-import { groupBy } from '../../foundation/arrays.ts';
 import { type Change, placeOf, subjectOf } from './changes.ts';
 import { splitIntoLeaves } from './leaves.ts';
 import { countLinks, type Link } from './links.ts';
@@ -22,13 +21,7 @@ import { followsClock } from './times.ts';
 import { createNameMask, WordMask } from './words.ts';
 
 export type MaskReason =
-  | 'ignored'
-  | 'volatile'
-  | 'unstable'
-  | 'background'
-  | 'time'
-  | 'repeated'
-  | 'generated-name';
+  'ignored' | 'volatile' | 'unstable' | 'background' | 'time' | 'repeated' | 'generated-name';
 
 export interface ReferenceRuns {
   readonly effect: readonly Change[];
@@ -150,7 +143,7 @@ export class Reference {
     effect: readonly Change[],
     relations: readonly Relation['kind'][] = usualRelations,
   ): Comparison {
-    const unmatched = groupBy(this.#expected, fingerprint);
+    const unmatched = Map.groupBy(this.#expected, fingerprint);
     const equal: MaskedChange[] = [];
     const others: MaskedChange[] = [];
     for (const change of this.#select(this.#rename(effect)))
@@ -208,8 +201,8 @@ export class Reference {
   }
 
   #learnRelations(generated: readonly Generated[], variants: readonly (readonly Generated[])[]) {
-    const others = variants.map((each) => groupBy(each, ({ key }) => key));
-    return [...groupBy(generated, ({ key }) => key)].flatMap(([key, cells]) =>
+    const others = variants.map((each) => Map.groupBy(each, ({ key }) => key));
+    return [...Map.groupBy(generated, ({ key }) => key)].flatMap(([key, cells]) =>
       listRelations(cells, this.#times.has(key), this.#spanMs)
         .filter(({ holds }) => others.every((places) => holds(places.get(key) ?? [])))
         .map((relation) => ({ ...relation, cells })),
@@ -218,7 +211,7 @@ export class Reference {
 
   /** Describes each broken relation as a row that differs. */
   #compareRelations(changes: readonly MaskedChange[], kinds: readonly Relation['kind'][]) {
-    const places = groupBy(this.#listGenerated(changes), ({ key }) => key);
+    const places = Map.groupBy(this.#listGenerated(changes), ({ key }) => key);
     return this.#relations.flatMap(({ kind, cells, holds }) => {
       const [{ change, cell, key }] = cells as [Generated];
       const actual = places.get(key) ?? [];
@@ -287,7 +280,7 @@ export class Reference {
   }
 
   #learn(effects: readonly (readonly Change[])[]): void {
-    const bySubject = effects.map((effect) => groupBy(effect, subjectOf));
+    const bySubject = effects.map((effect) => Map.groupBy(effect, subjectOf));
     for (const [subject, [example]] of new Map(bySubject.flatMap((each) => [...each]))) {
       const [plain = [], ...variants] = bySubject.map((each) => each.get(subject) ?? []);
       const isNoisy = this.#noisySubjects.has(subject);
@@ -312,7 +305,7 @@ export class Reference {
 
   #learnCells(example: Change, one: readonly Change[], other: readonly Change[]): void {
     const byName = (changes: readonly Change[]) =>
-      groupBy(
+      Map.groupBy(
         changes.flatMap((change) => this.#listCells(change)),
         ({ name }) => name,
       );
@@ -448,7 +441,7 @@ function numberEntries(cells: readonly Cell[]): readonly Cell[] {
   const sorted = cells.toSorted((a, b) =>
     `${a.name} ${a.value}` < `${b.name} ${b.value}` ? -1 : 1,
   );
-  return [...groupBy(sorted, ({ name }) => name)].flatMap(([name, all]) =>
+  return [...Map.groupBy(sorted, ({ name }) => name)].flatMap(([name, all]) =>
     all.map((cell, at) => (at === 0 ? cell : { ...cell, name: `${name} #${at + 1}` })),
   );
 }

@@ -1,6 +1,5 @@
 // Formats a comparison as a table: the changes without faults on the left, and those of the run on the right.
 
-import { groupBy } from '../../foundation/arrays.ts';
 import { shortened } from '../../foundation/phrases.ts';
 import { placeOf, subjectOf } from './changes.ts';
 import { type Cell, type Comparison, differencesIn, type MaskedChange } from './reference.ts';
@@ -70,8 +69,8 @@ export function pairDifferences(comparison: Comparison): readonly Pair[] {
   const keyOf = ({ kind, key, cells }: MaskedChange) =>
     kind === 'update' ? cells.filter(({ isKey }) => isKey) : key;
   const rowOf = (change: MaskedChange) => JSON.stringify([subjectOf(change), keyOf(change)]);
-  const missing = groupBy(comparison.missing, rowOf);
-  const extra = groupBy(comparison.extra, rowOf);
+  const missing = Map.groupBy(comparison.missing, rowOf);
+  const extra = Map.groupBy(comparison.extra, rowOf);
   return [...new Set(differencesIn(comparison).map(rowOf))].flatMap((row) => {
     const left = missing.get(row) ?? [];
     const right = extra.get(row) ?? [];

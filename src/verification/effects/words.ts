@@ -1,7 +1,6 @@
 // Finds the generated words of a text or a name, so that they do not keep the rest from being compared. In
 // `Invoice 7: open /pay?token=5f3a`, the token differs between runs, and the invoice number must not.
 
-import { groupBy } from '../../foundation/arrays.ts';
 import { textTuning } from '../requests/tuning.ts';
 
 /**
@@ -54,7 +53,7 @@ class Positions {
   /** Returns false if the words of the runs do not line up, or if nothing is left to compare. */
   learn(ours: readonly string[], theirs: readonly string[]): boolean {
     const byLength = (texts: readonly string[]) =>
-      groupBy(
+      Map.groupBy(
         texts.map((text) => text.split(this.#separators)),
         ({ length }) => String(length),
       );

@@ -134,11 +134,8 @@ export class TriggerNemesis {
 
   /** Starts a fault now. Returns a function that ends it early. */
   start(effect: NodeEffect, durationMs: number, cause?: MessageCause): () => void {
-    let end = (): void => undefined;
+    const { promise: over, resolve: end } = Promise.withResolvers<void>();
     if (isExclusive(effect) && this.#down.has(effect.node)) return end;
-    const over = new Promise<void>((resolve) => {
-      end = resolve;
-    });
     this.#clock.after(durationMs, end);
     this.#started.push(effect);
     this.#onEvent({ kind: 'fault-start', effect, ...(cause && { cause }) });

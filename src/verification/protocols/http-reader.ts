@@ -12,9 +12,7 @@ interface Parser {
 }
 
 type Constant =
-  | 'REQUEST'
-  | 'RESPONSE'
-  | `kOn${'Headers' | 'HeadersComplete' | 'Body' | 'MessageComplete'}`;
+  'REQUEST' | 'RESPONSE' | `kOn${'Headers' | 'HeadersComplete' | 'Body' | 'MessageComplete'}`;
 type Head = [
   major: number,
   minor: number,

@@ -54,7 +54,7 @@ export class ReplyReader {
   repliesIn(bytes: Buffer): readonly RedisReply[] {
     const text = this.#partialLine + bytes.toString('latin1');
     const replies: RedisReply[] = [];
-    for (let at = this.#read(text, this.#missingBytes).end; at < text.length; ) {
+    for (let at = this.#read(text, this.#missingBytes).end; at < text.length;) {
       this.#missingValues = 1;
       const { end, values } = this.#read(text, at);
       const shown = values.slice(0, wordsShown).map((value) => excerptOf(value, 40));

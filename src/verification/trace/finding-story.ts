@@ -1,7 +1,6 @@
 // Tells a finding of `requests`: the few steps that matter, the rows that differ, and the remedies. The steps
 // come from the simulator or from real processes.
 
-import { groupBy } from '../../foundation/arrays.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { differencesIn } from '../effects/reference.ts';
 import { formatSideBySide, tabulate } from '../effects/side-by-side.ts';
@@ -70,7 +69,7 @@ export function formatAdviceOn(
   const others = findings.filter((each) => requestOf(each) !== requestOf(example));
   const requests = [...new Set(others.map(requestOf))];
   const ofOtherKinds = findings.filter(({ kind }) => kind !== example.kind && id.includes(kind));
-  const kinds = [...groupBy(ofOtherKinds, ({ kind }) => kind).values()] as [Finding][];
+  const kinds = [...Map.groupBy(ofOtherKinds, ({ kind }) => kind).values()] as [Finding][];
   return [
     ...(requests.length > 0 ? [`The same happens to ${requests.join(', ')}.`] : []),
     ...kinds.map(([first]) => `Also, ${formatFinding(first, wording)}.`),

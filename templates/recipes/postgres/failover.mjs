@@ -205,7 +205,7 @@ function fence(node, state) {
   const isFenced = (cwd) => cwd.startsWith(join(directory, 'data-')) && cwd !== current;
   const signaled = new Set();
   // Look again until there is no new process, because the postmaster may just have started one.
-  for (let count = -1; count < signaled.size; ) {
+  for (let count = -1; count < signaled.size;) {
     count = signaled.size;
     for (const { pid, cwd } of listPostgresProcesses())
       if (isFenced(cwd) && !signaled.has(pid)) {

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import type { MovedEntry } from '../../../src/cluster/data/entry.ts';
 import { expectExportFile, exportToFile } from '../../../src/cluster/data/export-file.ts';
@@ -64,7 +64,7 @@ test.each(exportFormats)(
   'generated entries load back from %s, whatever the name of the file',
   async (format) => {
     const lists = fc.uniqueArray(generated, { selector: ({ key }) => key, size: 'medium' });
-    const property = fc.asyncProperty(lists, fc.boolean(), async (given, hasExtension) => {
+    const property = fc.property(lists, fc.boolean(), async (given, hasExtension) => {
       const path = join(folder, hasExtension ? `a.${format}` : 'a');
       writeFileSync(path, (await write(given, '-', { format })).text);
       const file = await openSourceFile(path);

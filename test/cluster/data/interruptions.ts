@@ -3,7 +3,7 @@
 
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished } from 'vitest';
 import { eventually, Lab } from '../../commands/lab.ts';
 
@@ -103,9 +103,8 @@ export async function checkEveryStep(flags: string): Promise<void> {
     }),
   );
   const outcomes: string[] = [];
-  for (const each of fc
-    .sample(fc.tuple(...interruptions), { seed, numRuns: 1, unbiased: true })
-    .flat()) {
+  const options = { seed, numRuns: 1 };
+  for (const each of (await fc.sample(fc.noBias(fc.tuple(...interruptions)), options)).flat()) {
     // Ctrl-C does not reach the reaper, which has a session of its own.
     const at = { ...each, killsReaper: each.killsReaper && each.signal === 'SIGKILL' };
     const outcome = await checkInterruption(prepared, at).catch((cause: unknown) => {

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, vi } from 'vitest';
 import { openCluster } from '../../../src/cluster/cluster.ts';
 import { copyKeys } from '../../../src/cluster/data/copy.ts';
@@ -281,7 +281,7 @@ export async function checkMoves(lab: Lab, names: readonly Store[], runs: number
         : await checkCopy(move, move.route === 'copy' ? move.from : path, contents, destination),
     );
   };
-  await fc.assert(fc.asyncProperty(moves(names), check), { numRuns: runs, endOnFailure: true });
+  await fc.assert(fc.property(moves(names), check), { numRuns: runs, endOnFailure: true });
   expect([...outcomes].sort()).toEqual([
     'counted',
     'equal',

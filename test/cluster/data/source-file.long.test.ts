@@ -4,7 +4,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import { openSourceFile } from '../../../src/cluster/data/source-file.ts';
 
@@ -131,16 +131,12 @@ describe('a table', () => {
       end: fc.constantFrom('\n', '\r\n', '\r'),
       encoding: fc.constantFrom('utf8' as const, 'utf16le' as const),
     });
-    const property = fc.asyncProperty(
-      fc.array(text),
-      dialect,
-      async (texts, { by, end, encoding }) => {
-        const given = texts.map((each, at) => [`${at}:${each}`, each.repeat(800)]);
-        const quoted = (cell: string) => `"${cell.replaceAll('"', '""')}"`;
-        const lines = [['key', 'value'], ...given].map((row) => row.map(quoted).join(by));
-        expect((await load(Buffer.from(`\uFEFF${lines.join(end)}`, encoding))).rows).toEqual(given);
-      },
-    );
+    const property = fc.property(fc.array(text), dialect, async (texts, { by, end, encoding }) => {
+      const given = texts.map((each, at) => [`${at}:${each}`, each.repeat(800)]);
+      const quoted = (cell: string) => `"${cell.replaceAll('"', '""')}"`;
+      const lines = [['key', 'value'], ...given].map((row) => row.map(quoted).join(by));
+      expect((await load(Buffer.from(`\uFEFF${lines.join(end)}`, encoding))).rows).toEqual(given);
+    });
     await fc.assert(property, { numRuns: 8 });
   });
 });

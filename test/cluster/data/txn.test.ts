@@ -1,6 +1,6 @@
 // The syntax of transaction files.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parseLine, parsePair, parseScript, runScript } from '../../../src/cluster/data/txn.ts';
 import type { DsysError } from '../../../src/foundation/errors.ts';
@@ -62,7 +62,7 @@ function errorOf(parse: () => unknown): Promise<DsysError> {
 
 it('reads any pair whose key is a JSON string, and refuses a second = after any other key', async () => {
   const text = fc.string({ unit: fc.constantFrom(...'a="\\\n ') });
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (key, value) => {
       const step = parsePair('put', `${JSON.stringify(key)}=${value}`);
       expect(step).toEqual({ kind: 'put', key, value });
@@ -88,13 +88,13 @@ it.each([
   expect(() => parseScript(`get a\n${line}`)).toThrow(new RegExp(`^line 2 .*${message}`));
 });
 
-it('reads any key and value that are written as JSON strings', () => {
+it('reads any key and value that are written as JSON strings', async () => {
   const unit = fc.oneof(
     fc.constantFrom(...' \t\n#="\'\\“”\u200B\u2028'),
     fc.string({ unit: 'binary', maxLength: 1 }),
   );
   const text = fc.string({ unit });
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (key, value) => {
       const line = `put ${JSON.stringify(key)} ${JSON.stringify(value)} # "note"`;
       expect(parseScript(line)).toEqual([{ kind: 'put', key, value }]);

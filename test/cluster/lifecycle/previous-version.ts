@@ -18,6 +18,6 @@ export async function buildPreviousVersion(directory: string): Promise<string> {
   const text = readFileSync(path, 'utf8');
   if (!text.includes(newest)) throw new Error(`expected ${newest} in ${path}`);
   writeFileSync(path, text.replace(newest, `${newest} - 1`));
-  await execa(process.execPath, ['.build/run.js', '.build/build.ts'], { cwd: directory });
+  await execa(process.execPath, ['.build/build.ts'], { cwd: directory });
   return join(directory, 'bin/dsys.js');
 }

@@ -4,7 +4,7 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Writable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import { followLogs, lastLines, readLogs } from '../../../src/cluster/processes/logs.ts';
 import { blockBytes, Tail, wholeLine } from '../../../src/cluster/processes/tail.ts';
@@ -20,7 +20,7 @@ function writeLog(name: string, text: string) {
 
 const stamp = (second: number) => new Date(1_750_000_000_000 + 1000 * second).toISOString();
 
-test('the last lines of merged logs are those of the whole logs', () => {
+test('the last lines of merged logs are those of the whole logs', async () => {
   const size = fc.constantFrom(0, 1, 9, 9, blockBytes - 26, blockBytes - 25, blockBytes + 1);
   const log = fc.tuple(fc.array(fc.tuple(fc.nat(2), size), { maxLength: 4 }), fc.boolean());
   const tail = fc.option(fc.integer({ min: 1, max: 9 }), { nil: undefined });
@@ -40,7 +40,7 @@ test('the last lines of merged logs are those of the whole logs', () => {
     const found = [...readLogs(files, count)].map((each) => each.name + wholeLine(each));
     return found.join('\n') === expected.map(({ name, line }) => name + line).join('\n');
   });
-  fc.assert(property, { seed: 1, numRuns: 40 });
+  await fc.assert(property, { seed: 1, numRuns: 40 });
 });
 
 test('a line without a timestamp stays behind the line before it', () => {

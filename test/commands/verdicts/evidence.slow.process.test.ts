@@ -207,7 +207,7 @@ describe('cluster.check()', () => {
     });
     await eventually(async () => (await db.get('e', patient)).found);
     child.kill('SIGKILL');
-    await once(child, 'close');
+    await once(child.nodeChildProcess, 'close');
     for (const key of ['a', 'b', 'c', 'd']) expect((await db.get(key, patient)).found).toBe(true);
     expect(await cluster.check()).toMatchObject({ excluded: [], evidence: { warnings: [] } });
   });

@@ -1,7 +1,7 @@
 // Dotted version vectors, compared with explicit causal histories: a value survives as long as no write had
 // seen it (Preguiça et al. 2012, section 4).
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   add,
@@ -42,9 +42,9 @@ describe('a set', () => {
   });
 });
 
-it('has exactly the values that no later writer had seen', () => {
+it('has exactly the values that no later writer had seen', async () => {
   const write = fc.record({ origin: fc.constantFrom('a', 'b', 'c'), hasRead: fc.nat(30) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(write, { maxLength: 30 }), (writes) => {
       // The state after each number of writes. A writer has read one of the earlier states.
       const sets: (DottedSet<string> | undefined)[] = [undefined];

@@ -1,7 +1,7 @@
 // Tests the hybrid clock with published test vectors, and its guarantees with random physical
 // clocks.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HybridClock } from '../../../src/core/clocks/hlc.ts';
 import {
@@ -68,9 +68,9 @@ describe('the hybrid clock', () => {
   const wall = fc.integer({ min: 0, max: 2000 });
   const timestamp = fc.record({ wallMs: wall, logical: fc.integer({ min: 0, max: 9 }) });
 
-  it('is strictly monotonic and ahead of all accepted timestamps, even if the physical clock jumps', () => {
+  it('is strictly monotonic and ahead of all accepted timestamps, even if the physical clock jumps', async () => {
     const steps = fc.array(fc.tuple(wall, fc.option(timestamp)), { maxLength: 50 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const clock = new HybridClock();
         let seen: Timestamp = { wallMs: -1, logical: 0 };

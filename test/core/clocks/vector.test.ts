@@ -1,6 +1,6 @@
 // Compares version vectors with plain sets of events.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   counterOf,
@@ -38,16 +38,16 @@ const isSorted = (of: VersionVector) =>
   expect(Object.keys(of)).toEqual(Object.keys(of).sort((a, b) => (a < b ? -1 : 1)));
 
 describe('a version vector', () => {
-  it('covers a dot if the event is in its set, and only then', () => {
-    fc.assert(
+  it('covers a dot if the event is in its set, and only then', async () => {
+    await fc.assert(
       fc.property(vector, dot, (v, d) => {
         expect(covers(v, d)).toBe(events(v).has(`${d.origin}:${d.counter}`));
       }),
     );
   });
 
-  it('dominates another vector if it has all of its events, and only then', () => {
-    fc.assert(
+  it('dominates another vector if it has all of its events, and only then', async () => {
+    await fc.assert(
       fc.property(vector, vector, (a, b) => {
         const all = events(a);
         expect(dominates(a, b)).toBe([...events(b)].every((event) => all.has(event)));
@@ -55,8 +55,8 @@ describe('a version vector', () => {
     );
   });
 
-  it('merges to the union in either order and sorts its origins', () => {
-    fc.assert(
+  it('merges to the union in either order and sorts its origins', async () => {
+    await fc.assert(
       fc.property(vector, vector, (a, b) => {
         const union = merge(a, b);
         expect(events(union)).toEqual(new Set([...events(a), ...events(b)]));
@@ -66,8 +66,8 @@ describe('a version vector', () => {
     );
   });
 
-  it('covers an added dot, keeps the others, and sorts its origins', () => {
-    fc.assert(
+  it('covers an added dot, keeps the others, and sorts its origins', async () => {
+    await fc.assert(
       fc.property(vector, dot, (v, d) => {
         const more = withDot(v, d);
         expect(covers(more, d)).toBe(true);

@@ -1,7 +1,7 @@
 // Tests the state machine of the control group as a whole: it can be saved and restored, predicts
 // the result of a command correctly, and keeps its invariants for any sequence of commands.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Control } from '../../../src/core/control/control.ts';
 import type { MembershipCommand } from '../../../src/core/model/command.ts';
@@ -126,9 +126,9 @@ function applyAll(
 describe('any sequence of commands', () => {
   const sequence = fc.array(command, { minLength: 1, maxLength: 60, size: 'max' });
 
-  it('leaves a valid row, has the predicted results, and changes nothing if refused', () => {
+  it('leaves a valid row, has the predicted results, and changes nothing if refused', async () => {
     let removals = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(sequence, (commands) => {
         const { row } = applyAll(commands, (before, control) => {
           expectSound(before, control.row);
@@ -141,8 +141,8 @@ describe('any sequence of commands', () => {
     expect(removals).toBeGreaterThan(20);
   });
 
-  it('continues correctly after a restart', () => {
-    fc.assert(
+  it('continues correctly after a restart', async () => {
+    await fc.assert(
       fc.property(sequence, fc.nat({ max: 60 }), (commands, at) => {
         const steady = applyAll(commands, () => {});
         const first = applyAll(commands.slice(0, at), () => {});
@@ -155,8 +155,8 @@ describe('any sequence of commands', () => {
     );
   });
 
-  it('has the same effect if each command is applied twice', () => {
-    fc.assert(
+  it('has the same effect if each command is applied twice', async () => {
+    await fc.assert(
       fc.property(sequence, (commands) => {
         const once = applyAll(commands, () => {});
         const twice = applyAll(

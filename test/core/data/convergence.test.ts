@@ -1,7 +1,7 @@
 // Compares merges of tentative writes with a simple reference model, after each entry. Several
 // owners merge in any order, with duplicates, restarts and purges.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type ReferenceItem, referenceState } from './reference-model.ts';
 import { text } from './script.ts';
@@ -129,9 +129,9 @@ const balanced = {
 };
 
 describe('merges of tentative writes', () => {
-  it('converge to the result of the reference model, in any order and with duplicates and restarts', () => {
+  it('converge to the result of the reference model, in any order and with duplicates and restarts', async () => {
     const steps = fc.array(stepOf(balanced, 2), { minLength: 20, maxLength: 80 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const world = run(all);
         mergeAll(world);
@@ -141,9 +141,9 @@ describe('merges of tentative writes', () => {
     );
   });
 
-  it('take effect exactly once per dot, and no accepted write is lost', () => {
+  it('take effect exactly once per dot, and no accepted write is lost', async () => {
     const steps = fc.array(stepOf({ ...balanced, repeat: 6 }, 2), { minLength: 20, maxLength: 60 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const world = run(all);
         mergeAll(world);
@@ -163,9 +163,9 @@ describe('merges of tentative writes', () => {
     );
   });
 
-  it('are always predicted correctly by their owner', () => {
+  it('are always predicted correctly by their owner', async () => {
     const steps = fc.array(stepOf(balanced, 3), { minLength: 10, maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         run(all, expectViewsAreTrue);
       }),
@@ -173,9 +173,9 @@ describe('merges of tentative writes', () => {
     );
   });
 
-  it('replace a quorum write only if they had seen it or are later by the rule for conflicts', () => {
+  it('replace a quorum write only if they had seen it or are later by the rule for conflicts', async () => {
     const steps = fc.array(stepOf({ ...balanced, quorum: 8 }, 2), { minLength: 20, maxLength: 60 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const world = run(all);
         mergeAll(world);
@@ -228,12 +228,12 @@ function purge(world: World, savers: number): void {
 /**
  * Runs rounds of steps with a purge at the end of each. Returns how many situations were covered.
  */
-function expectNoPurgeIsNoticed(weights: Parameters<typeof stepOf>[0]) {
+async function expectNoPurgeIsNoticed(weights: Parameters<typeof stepOf>[0]) {
   const steps = fc.array(stepOf(weights, 6), { minLength: 10, maxLength: 40 });
   const round = fc.record({ steps, savers: fc.nat({ max: 3 }), restarts: fc.boolean() });
   let purged = 0;
   let released = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(round, { minLength: 2, maxLength: 3 }), (rounds) => {
       const world = new World();
       for (const { steps, savers, restarts } of rounds) {
@@ -258,14 +258,15 @@ function expectNoPurgeIsNoticed(weights: Parameters<typeof stepOf>[0]) {
 describe('a purge', () => {
   const eventful = { ...balanced, apply: 10, mark: 4, save: 4, restart: 3, repeat: 10 };
 
-  it('never changes a result: no deleted key returns, and all outcomes are the same as without it', () => {
+  it('never changes a result: no deleted key returns, and all outcomes are the same as without it', async () => {
     const stay = { leave: 0, release: 0, 'come-back': 0 };
-    expect(expectNoPurgeIsNoticed({ ...eventful, ...stay }).purged).toBeGreaterThan(200);
+    const { purged } = await expectNoPurgeIsNoticed({ ...eventful, ...stay });
+    expect(purged).toBeGreaterThan(200);
   });
 
-  it('never changes a result when owners leave with pending writes, are released and return', () => {
+  it('never changes a result when owners leave with pending writes, are released and return', async () => {
     const go = { one: 9, mark: 9, leave: 5, release: 4, 'come-back': 2 };
-    const { purged, released } = expectNoPurgeIsNoticed({ ...eventful, ...go });
+    const { purged, released } = await expectNoPurgeIsNoticed({ ...eventful, ...go });
     expect(purged).toBeGreaterThan(200);
     expect(released).toBeGreaterThan(20);
   });

@@ -2,7 +2,7 @@
 // clocks, small limits that evict sessions all the time, and replicas that start from snapshots. A
 // reference model remembers every execution.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ApplyResult } from '../../../src/core/data/partition.ts';
 import type { DataCommand, WriteCommand } from '../../../src/core/model/command.ts';
@@ -143,10 +143,10 @@ function applyAndCheck(
 const steps = fc.array(step, { minLength: 20, maxLength: 150 });
 
 describe('a write of a session', () => {
-  it('is executed at most once, and a retry returns the first result', () => {
+  it('is executed at most once, and a retry returns the first result', async () => {
     let expired = 0;
     let repeated = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const script = new Script(newPartition(tiny));
         const executed = new Map<string, ApplyResult>();
@@ -163,8 +163,8 @@ describe('a write of a session', () => {
     expect(repeated).toBeGreaterThan(300);
   });
 
-  it('is executed exactly once if nothing is evicted and the client still waits', () => {
-    fc.assert(
+  it('is executed exactly once if nothing is evicted and the client still waits', async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const script = new Script();
         const executed = new Map<string, ApplyResult>();
@@ -184,8 +184,8 @@ describe('a write of a session', () => {
 });
 
 describe('a replica', () => {
-  it('that starts from any snapshot ends with the same state as one that applied the whole log', () => {
-    fc.assert(
+  it('that starts from any snapshot ends with the same state as one that applied the whole log', async () => {
+    await fc.assert(
       fc.property(steps, fc.nat(), (all, cut) => {
         const log = logOf(all);
         const steady = new Script(newPartition(tiny));

@@ -1,6 +1,6 @@
 // Tests the journal of tentative writes: dots, contexts, what the owner reads, and watermarks.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Journal, tentativeVersion } from '../../../src/core/data/journal.ts';
 import { lastWriteWins } from '../../../src/core/data/merges.ts';
@@ -44,14 +44,14 @@ const setup = (journal = newJournal(), script = new Script()) => ({
 });
 
 describe('a journal', () => {
-  it('shows in a scan what it shows in reads, whatever the size of the pages', () => {
+  it('shows in a scan what it shows in reads, whatever the size of the pages', async () => {
     const keys = ['a', 'b', 'ba', 'bb', 'bc', 'c'];
     const writes = fc.array(fc.tuple(fc.constantFrom(...keys), fc.constantFrom('new', null)));
     const ranges = fc.record({
       prefix: fc.constantFrom('', 'b'),
       limit: fc.integer({ min: 1, max: 4 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.subarray(keys), writes, ranges, (merged, unmerged, range) => {
         const { journal, script, accept, see } = setup();
         for (const key of merged) script.write(put(key, 'old'));

@@ -1,6 +1,6 @@
 // Packed rows must behave like rows in a map, whatever is written, packed and deleted.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Items } from '../../../src/core/data/keys.ts';
 import { PackedItems } from '../../../src/core/data/packed-items.ts';
@@ -62,9 +62,9 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('packed items', () => {
-  it('equal the rows that were set, in the same order', () => {
+  it('equal the rows that were set, in the same order', async () => {
     const steps = fc.array(anyStep, { size: 'max', maxLength: 400 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const expected = new Map<string, ItemRow>();
         const packed = new PackedItems();

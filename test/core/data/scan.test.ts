@@ -1,6 +1,6 @@
 // Tests pages of keys: their order, their limits, and where the next page starts.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Partition } from '../../../src/core/data/partition.ts';
 import { limits } from '../../../src/core/model/limits.ts';
@@ -76,10 +76,10 @@ describe('a scan', () => {
     expect(page(script.partition, { prefix: 'big', limit: 0 }).keys).toEqual(['big1']);
   });
 
-  it('returns the same as sorting all keys again for each page', () => {
+  it('returns the same as sorting all keys again for each page', async () => {
     const key = fc.stringMatching(/^[ab]{1,3}$/);
     const step = fc.record({ key, isDelete: fc.boolean(), scans: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 60 }),
         key,

@@ -1,7 +1,7 @@
 // Compares a partition whose items are still in storage with one that has loaded all of them. Both
 // must give the same results for any sequence of operations.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Partition } from '../../../src/core/data/partition.ts';
 import {
@@ -210,8 +210,8 @@ class Pair {
 }
 
 describe('a partition whose items are in storage', () => {
-  it('gives the same results as one that has loaded them, after every step', () => {
-    fc.assert(
+  it('gives the same results as one that has loaded them, after every step', async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const pair = new Pair();
         for (const step of all) pair.take(step);

@@ -1,7 +1,7 @@
 // Tests a whole group in virtual time: what happens when members pause, are cut off, return or are
 // removed.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Rumour } from '../../../src/core/membership/contract.ts';
 import { type NodeId, nodeId } from '../../../src/core/model/ids.ts';
@@ -296,7 +296,7 @@ describe('the list of members', () => {
   });
 });
 
-test('beliefs do not depend on the order of rumors', () => {
+test('beliefs do not depend on the order of rumors', async () => {
   const a = nodeId('a');
   const b = nodeId('b');
   const rumour = fc
@@ -305,7 +305,7 @@ test('beliefs do not depend on the order of rumors', () => {
       ({ say, refutations }): Rumour =>
         say === alive ? alive(a, refutations) : (say as typeof suspect)(a, b, refutations),
     );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(rumour, { maxLength: 8 }), fc.nat(), (rumours, turn) => {
       const one = new SingleMember({ others: ['a', 'b'] });
       const two = new SingleMember({ others: ['a', 'b'] });

@@ -1,6 +1,6 @@
 // Compares the computed UTF-8 length with the platform's encoder.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { utf8Length } from '../../../src/core/model/limits.ts';
 
@@ -23,10 +23,10 @@ describe('utf8Length', () => {
     expect(encoded(text)).toBe(bytes);
   });
 
-  test('agrees with the encoder on any text, including lone surrogates', () => {
+  test('agrees with the encoder on any text, including lone surrogates', async () => {
     const units = fc.array(fc.integer({ min: 0, max: 0xffff }));
     const surrogates = fc.array(fc.integer({ min: 0xd7fe, max: 0xe001 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(units, surrogates), (codes) => {
         const text = String.fromCharCode(...codes);
         expect(utf8Length(text)).toBe(encoded(text));

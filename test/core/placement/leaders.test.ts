@@ -1,6 +1,6 @@
 // Tests the choice of preferred leaders: as even as possible, with as few changes as necessary.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import { Draft, leadingOrder, spreadLeads } from '../../../src/core/placement/planner.ts';
@@ -52,11 +52,11 @@ describe('the preferred leaders', () => {
     expect(moved).toMatch(/^(bac|cab)$/);
   });
 
-  it('are as even as the best of all choices', () => {
+  it('are as even as the best of all choices', async () => {
     const row = fc
       .shuffledSubarray(names, { minLength: 1, maxLength: 3 })
       .map((all) => all.join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(row, { minLength: 1, maxLength: 7 }), (rows) => {
         const spread = spreadOf(rows);
         expect(squares(spread)).toBe(evenest(rows));

@@ -2,7 +2,7 @@
 // Checks every placement against the documented limits and against the theoretical minimum of
 // moves.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../../../src/core/model/ids.ts';
 import type { PlacementTable, RingMember } from '../../../src/core/placement/ring.ts';
@@ -92,13 +92,13 @@ interface Step {
 }
 
 /** Calls `check` with every step of random histories of clusters whose members have these zones. */
-function forEachStep(zones: readonly string[], check: (step: Step) => void): void {
+async function forEachStep(zones: readonly string[], check: (step: Step) => void) {
   const history = fc.record({
     partitions: fc.constantFrom(1, 7, 64),
     birth: fc.array(fc.constantFrom(...zones), { minLength: 1, maxLength: 7 }),
     changes: fc.array(changesIn(zones), { minLength: 1, maxLength: 8 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(history, ({ partitions, birth, changes }) => {
       const cluster = new Cluster(partitions, birth);
       let before: PlacementTable = plan([], cluster.setting);
@@ -159,15 +159,15 @@ function expectNoMoveBetweenOldMembers(step: Step): void {
 }
 
 describe('random changes without zones', () => {
-  it('keep every row complete, with at most 1.30 × the mean load and no node leading more than its share', () => {
-    forEachStep([''], (step) => {
+  it('keep every row complete, with at most 1.30 × the mean load and no node leading more than its share', async () => {
+    await forEachStep([''], (step) => {
       expectWellFormed(step);
       expectEven(step);
     });
   });
 
-  it('move nothing between old members that have replicas, and at most 1.3 × the theoretical minimum', () => {
-    forEachStep([''], (step) => {
+  it('move nothing between old members that have replicas, and at most 1.3 × the theoretical minimum', async () => {
+    await forEachStep([''], (step) => {
       expectNoMoveBetweenOldMembers(step);
       const moved = additionsOf(step.before, step.after).length;
       const fewest = fewestMoves(step.before, step.setting);
@@ -184,8 +184,8 @@ describe('random changes without zones', () => {
 describe('random changes with zones', () => {
   const zones = ['', 'a', 'b', 'c'];
 
-  it('place each partition in as many zones as possible', () => {
-    forEachStep(zones, (step) => {
+  it('place each partition in as many zones as possible', async () => {
+    await forEachStep(zones, (step) => {
       expectWellFormed(step);
       const { members } = step.setting;
       const all = zonesOf(
@@ -198,8 +198,8 @@ describe('random changes with zones', () => {
     });
   });
 
-  it('distribute the load within 1.30 × the best that the zones allow', () => {
-    forEachStep(zones, ({ after, setting }) => {
+  it('distribute the load within 1.30 × the best that the zones allow', async () => {
+    await forEachStep(zones, ({ after, setting }) => {
       const floor = lowestMaximum(setting);
       if (floor === null) return;
       const most = Math.max(...loadsIn(after, setting));
@@ -207,8 +207,8 @@ describe('random changes with zones', () => {
     });
   });
 
-  it('move replicas between old members only to a better zone or from an overloaded member', () => {
-    forEachStep(zones, (step) => {
+  it('move replicas between old members only to a better zone or from an overloaded member', async () => {
+    await forEachStep(zones, (step) => {
       const reasons = additionsOf(step.before, step.after).map((addition) => why(step, addition));
       expect(reasons.filter((reason) => reason === null)).toEqual([]);
     });
@@ -251,8 +251,8 @@ function lowestMaximum(setting: Setting): number | null {
 }
 
 describe('a placement', () => {
-  it('does not depend on the order of the members and does not change when it is computed again', () => {
-    forEachStep(['', 'a', 'b'], ({ before, after, setting }) => {
+  it('does not depend on the order of the members and does not change when it is computed again', async () => {
+    await forEachStep(['', 'a', 'b'], ({ before, after, setting }) => {
       const reversed = { ...setting, members: [...setting.members].reverse() };
       expect(plan(before, reversed)).toEqual(after);
       expect(plan(after, setting)).toEqual(after);

@@ -1,7 +1,7 @@
 // Tests the choice of voters in the control group: an odd number, with few changes, in different
 // zones.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import { controlVotersOf, electorate } from '../../../src/core/placement/planner.ts';
@@ -57,7 +57,7 @@ describe('the voters', () => {
     ]);
   });
 
-  it('are distinct members in the best zones, in the right number, for any order of the members', () => {
+  it('are distinct members in the best zones, in the right number, for any order of the members', async () => {
     const someMembers = fc
       .uniqueArray(
         fc.record({ id: fc.nat({ max: 30 }), zone: fc.constantFrom('', 'a', 'b', 'c') }),
@@ -72,7 +72,7 @@ describe('the voters', () => {
       fc.nat({ max: 30 }).map((id) => nodeId(`n${id}`)),
       { maxLength: 5 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(someMembers, former, (members, current) => {
         const voters = electorate({ current, members });
         const all = members.map(({ node }) => node);

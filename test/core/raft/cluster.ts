@@ -186,7 +186,7 @@ export class Cluster {
   }
 
   #drain(member: Member): void {
-    for (let output = member.raft.takeOutput(); output !== null; ) {
+    for (let output = member.raft.takeOutput(); output !== null;) {
       this.#obey(member, output);
       this.observe(member);
       output = member.raft.takeOutput();

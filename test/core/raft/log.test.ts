@@ -1,6 +1,6 @@
 // Compares the in-memory log with a simple reference implementation.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { logIndex, term } from '../../../src/core/model/ids.ts';
 import { Log } from '../../../src/core/raft/log.ts';
@@ -20,8 +20,8 @@ const risingTerms = fc
   .map((steps) => steps.map((_, i) => 1 + steps.slice(0, i).reduce((sum, step) => sum + step, 0)));
 
 describe('the log', () => {
-  test('estimates the matching index like a linear search', () => {
-    fc.assert(
+  test('estimates the matching index like a linear search', async () => {
+    await fc.assert(
       fc.property(
         risingTerms,
         fc.nat(45),

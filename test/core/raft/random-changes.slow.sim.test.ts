@@ -2,16 +2,16 @@
 // compactions and removed nodes that return with empty disks. The safety properties of Raft must
 // hold after every step, and the group must recover when the failures end.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { act, Run } from './random-changes.ts';
 
 /** Increase this to search for a rare bug. */
 const runs = 300;
 
-test('configuration changes and failures never violate a safety property or stop the group', () => {
+test('configuration changes and failures never violate a safety property or stop the group', async () => {
   const total = { accepted: 0, joint: 0, wiped: 0, committed: 0, terms: 0, snapshots: 0, reads: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(act, { minLength: 400, maxLength: 600 }),
       fc.integer({ min: 0, max: 1_000_000 }),

@@ -1,7 +1,7 @@
 // A group whose members change while other failures happen. A run is a list of actions, so that
 // fast-check can shrink a failure. Actions that are currently impossible are skipped.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type Configuration,
   isJoint,

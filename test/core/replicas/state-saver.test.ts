@@ -18,7 +18,7 @@ function createSaver() {
   let now = 0;
   const run = (ticks: number, entriesAt: (tick: number) => number): number[] => {
     const saves: number[] = [];
-    for (const end = now + ticks; now < end; ) {
+    for (const end = now + ticks; now < end;) {
       now += 1;
       saver.tick(1);
       if (entriesAt(now) > 0) {

@@ -2,7 +2,7 @@
 
 import { deepStrictEqual } from 'node:assert';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { optionalReadFields } from '../../../src/database/client/database.ts';
 import { encodeValue } from '../../../src/database/client/json-values.ts';
@@ -53,11 +53,11 @@ it.each([7, null, undefined, new Date(0), new Map(), { toJSON: () => JSON.parse(
     expect(() => encodeValue(value as never)).toThrow(errorWith('invalid-argument', 'put')),
 );
 
-it('stores all other values as JSON.stringify does', () => {
+it('stores all other values as JSON.stringify does', async () => {
   const agrees = (value: object) => expect(encodeValue(value)).toBe(JSON.stringify(value));
   agrees({ at: new Date(0), unset: undefined, twice: [alice, alice], bare: Object.create(null) });
   agrees(runInNewContext('({ list: [new Date(0)] })'));
-  fc.assert(fc.property(fc.array(fc.jsonValue()), (value) => void agrees(value)));
+  await fc.assert(fc.property(fc.array(fc.jsonValue()), (value) => void agrees(value)));
 });
 
 it('takes objects in every write, and parses them in every read', () =>

@@ -1,6 +1,6 @@
 // What a corrupt node sends to clients and to other nodes.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { PeerMessage } from '../../../src/core/messages.ts';
 import type { Command } from '../../../src/core/model/command.ts';
@@ -135,9 +135,9 @@ describe('a node that answers with wrong values', () => {
     expect(new Liar().corrupt('wrong-value').respondTo({ kind, ...fields })).toEqual(lies);
   });
 
-  test('sends frames of the same length, which flow control counts', () => {
+  test('sends frames of the same length, which flow control counts', async () => {
     const liar = new Liar().corrupt('wrong-value');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(arbitraryOf(reply), { maxLength: 3 }), (replies) => {
         const frame = encodeReplies({ clusterId: cluster, replies });
         liar.answer(frame);
@@ -166,8 +166,8 @@ describe('a lie', () => {
     expect(Buffer.from(lieAbout(bytes(truth))).toString()).toBe(lie);
   });
 
-  test('differs from the truth, and is valid text if the truth is', () => {
-    fc.assert(
+  test('differs from the truth, and is valid text if the truth is', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary', minLength: 1 }), (truth) => {
         const lie = lieAbout(bytes(truth));
         expect(lie).toHaveLength(bytes(truth).length);

@@ -47,7 +47,7 @@ function edit(path: string, change: (bytes: Buffer) => void): void {
   writeFileSync(path, bytes);
 }
 
-const lastBlock = (bytes: Buffer): number => bytes.lastIndexOf('DSWB', undefined, 'latin1');
+const lastBlock = (bytes: Buffer): number => bytes.lastIndexOf('DSWB');
 
 describe('a damaged log', () => {
   test('is reported if a segment is missing after a clean shutdown', async () => {

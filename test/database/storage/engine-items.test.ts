@@ -1,6 +1,6 @@
 // Items that are decoded on demand behave like items in memory, and are part of the digest.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type ItemRow, inMemoryItems } from '../../../src/core/model/applied-state.ts';
 import { groupId, logIndex, logOrigin, term } from '../../../src/core/model/ids.ts';
@@ -84,8 +84,8 @@ describe('stored items', () => {
     expect(list('\ue000', '😀')).toBeNull();
   });
 
-  test('behave like items in memory, and are part of the digest', () => {
-    fc.assert(
+  test('behave like items in memory, and are part of the digest', async () => {
+    await fc.assert(
       fc.property(rowSet, fc.array(action, { maxLength: 30 }), (rows, actions) => {
         const { items, digest } = stored(rows);
         const inMemory = inMemoryItems(inKeyOrder(rows));
@@ -155,8 +155,8 @@ describe('stored items', () => {
 });
 
 describe('the key of an encoded item row', () => {
-  test('is found without decoding the row', () => {
-    fc.assert(
+  test('is found without decoding the row', async () => {
+    await fc.assert(
       fc.property(row, fc.nat({ max: 20 }), (each, room) => {
         const bytes = Buffer.concat([Buffer.alloc(room), encodeRow(each)]);
         const { memory, start, end } = itemKeySpan(bytes, room);

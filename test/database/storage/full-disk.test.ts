@@ -90,7 +90,7 @@ async function openAndRecover(options: Parameters<typeof openFileStorage>[0]): P
 
 function fill(path: string): void {
   for (const bytes of [1 << 20, 1 << 16, 1 << 12]) {
-    for (let full = false; !full; ) {
+    for (let full = false; !full;) {
       try {
         writeFileSync(path, Buffer.alloc(bytes), { flag: 'a' });
       } catch (error) {

@@ -125,7 +125,7 @@ describe.each(shapes)('a log $name', ({ segmentBytes }) => {
 
   test('has no wrong records after an incomplete write', async () => {
     const [name = '', bytes = Buffer.alloc(0)] = [...files].at(-1) ?? [];
-    const end = bytes.lastIndexOf('DSWB', undefined, 'latin1');
+    const end = bytes.lastIndexOf('DSWB');
     for (let at = end; at < bytes.length; at++) {
       const memory = new MemoryFiles(new Map(files).set(name, Buffer.from(bytes).fill(0, at)));
       const found = await scan(memory);

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseScript, runScript } from '../../../src/cluster/data/txn.ts';
 import { parseExactJson } from '../../../src/foundation/input/exact-json.ts';
@@ -18,8 +18,8 @@ const even = '9007199254740992';
 const odd = '9007199254740993';
 
 describe('JSON', () => {
-  it('keeps the digits of every integer of 64 bits', () => {
-    fc.assert(
+  it('keeps the digits of every integer of 64 bits', async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n }), (integer) => {
         const parsed = parseExactJson(`[${integer},"\\"${integer}"]`) as unknown[];
         expect(parsed.map(String)).toEqual([`${integer}`, `"${integer}`]);

@@ -1,7 +1,7 @@
 // Every command and request that the decoders accept can be applied, stored, sent in a snapshot and
 // read back. A command without this property would keep every replica from restarting with its log.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { isLockCommand } from '../../../src/core/control/lock-table.ts';
 import { lastWriteWins } from '../../../src/core/data/merges.ts';
@@ -92,8 +92,8 @@ const storedAndRead = (row: StateRow): StateRow => decodeRow(encodeRow(row));
 describe('accepted commands of a partition', () => {
   const commands = fc.array(dataCommand, { minLength: 1, maxLength: 12 });
 
-  test('produce rows that can be stored and read back', () => {
-    fc.assert(
+  test('produce rows that can be stored and read back', async () => {
+    await fc.assert(
       fc.property(commands, (list) => {
         const partition = applied(list);
         const rows = partition.snapshotChunks().flat();
@@ -127,8 +127,8 @@ describe('accepted commands of a partition', () => {
     expect(again.hash()).toBe(partition.hash());
   });
 
-  test('produce a state that can be sent to another replica', () => {
-    fc.assert(
+  test('produce a state that can be sent to another replica', async () => {
+    await fc.assert(
       fc.property(commands, (list) => {
         for (const rows of applied(list).snapshotChunks()) {
           const configuration = { voters: [nodeId('node1')], votersOutgoing: [], learners: [] };
@@ -150,8 +150,8 @@ describe('accepted commands of the control group', () => {
     { maxLength: 12 },
   );
 
-  test('produce a row that can be stored, and settings that are valid in cluster.json', () => {
-    fc.assert(
+  test('produce a row that can be stored, and settings that are valid in cluster.json', async () => {
+    await fc.assert(
       fc.property(commands, (list) => {
         const control = createControl({ names: ['node1', 'node2', 'node3', 'a'] });
         for (const [i, one] of list.entries()) {
@@ -172,8 +172,8 @@ describe('accepted commands of the control group', () => {
 });
 
 describe('accepted requests', () => {
-  test('get replies that a client can read', () => {
-    fc.assert(
+  test('get replies that a client can read', async () => {
+    await fc.assert(
       fc.property(fc.array(arbitraryOf(request), { minLength: 1, maxLength: 8 }), (requests) => {
         const frame = decodeRequests(encodeRequests({ clusterId, requests }), { clusterId });
         if (frame.kind !== 'frame') throw new Error(frame.detail);

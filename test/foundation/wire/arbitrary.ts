@@ -1,6 +1,7 @@
 // Random values for any schema, so that a new message or field is tested without new test code.
 
-import fc, { type Arbitrary } from 'fast-check';
+import type { Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
 import type { Entry } from '../../../src/core/model/configuration.ts';
 import { logIndex } from '../../../src/core/model/ids.ts';
 import { utf8Length } from '../../../src/core/model/limits.ts';

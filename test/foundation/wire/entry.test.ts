@@ -1,7 +1,7 @@
 // Log entries are encoded once, and keep no more in memory than their own bytes. Malformed bytes
 // throw MalformedError.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Entry } from '../../../src/core/model/configuration.ts';
 import { clientId, groupId, logIndex, term } from '../../../src/core/model/ids.ts';
@@ -124,8 +124,8 @@ describe('memory', () => {
 describe('malformed entries, records, rows and applied points', () => {
   const decoders = [decodeEntry, decodeLogRecord, decodeRow, decodeAppliedPoint];
 
-  test('throw MalformedError and nothing else', () => {
-    fc.assert(
+  test('throw MalformedError and nothing else', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         for (const decode of decoders) expectMalformedOrFine(() => decode(bytes));
       }),
@@ -133,9 +133,9 @@ describe('malformed entries, records, rows and applied points', () => {
     );
   });
 
-  test('random lists throw MalformedError and nothing else', () => {
+  test('random lists throw MalformedError and nothing else', async () => {
     const field = fc.oneof(fc.nat(9), fc.string(), fc.constant(null), fc.array(fc.nat(9)));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(field, { maxLength: 8 }), (fields) => {
         for (const decode of decoders) expectMalformedOrFine(() => decode(pack(fields)));
       }),

@@ -1,6 +1,6 @@
 // Whatever bytes arrive, the decoders return a frame or a reason to drop it. They never throw.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { limits } from '../../../src/core/model/limits.ts';
 import { reply, request } from '../../../src/foundation/wire/client-message.ts';
@@ -74,16 +74,18 @@ const status = {
 } as const;
 
 describe('damaged frames', () => {
-  test('random bytes are dropped', () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 400 }), expectDropped), { numRuns: 300 });
+  test('random bytes are dropped', async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 400 }), expectDropped), {
+      numRuns: 300,
+    });
   });
 
   test('an empty frame is dropped', () => {
     expect(reasonOf(new Uint8Array(0))).toBe('malformed');
   });
 
-  test('truncated frames are dropped', () => {
-    fc.assert(
+  test('truncated frames are dropped', async () => {
+    await fc.assert(
       fc.property(goodFrame, fc.double({ min: 0, max: 1, maxExcluded: true }), (frame, part) =>
         expectDropped(frame.subarray(0, Math.floor(frame.length * part))),
       ),
@@ -91,8 +93,8 @@ describe('damaged frames', () => {
     );
   });
 
-  test('frames with one flipped bit are dropped', () => {
-    fc.assert(
+  test('frames with one flipped bit are dropped', async () => {
+    await fc.assert(
       fc.property(goodFrame, fc.nat(), (frame, at) => {
         const flipped = Buffer.from(frame);
         const byte = at % flipped.length;
@@ -124,8 +126,8 @@ describe('damaged frames', () => {
     });
   });
 
-  test('frames with additional bytes at the end are dropped', () => {
-    fc.assert(
+  test('frames with additional bytes at the end are dropped', async () => {
+    await fc.assert(
       fc.property(goodFrame, fc.uint8Array({ minLength: 1, maxLength: 9 }), (frame, more) =>
         expectDropped(Buffer.concat([frame, more])),
       ),
@@ -215,8 +217,8 @@ describe('intact frames with wrong content', () => {
 });
 
 describe('malformed bodies with a correct checksum', () => {
-  test('random bytes never cause an error', () => {
-    fc.assert(
+  test('random bytes never cause an error', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (body) =>
         expectNoError(peerFrameAround(body)),
       ),
@@ -224,7 +226,7 @@ describe('malformed bodies with a correct checksum', () => {
     );
   });
 
-  test('random lists never cause an error', () => {
+  test('random lists never cause an error', async () => {
     const thing = fc.letrec((tie) => ({
       list: fc.array(tie('any'), { maxLength: 8 }),
       any: fc.oneof(
@@ -239,14 +241,14 @@ describe('malformed bodies with a correct checksum', () => {
         tie('list'),
       ),
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(thing.list), (body) => expectNoError(peerFrameOf(body))),
       { numRuns: 300 },
     );
   });
 
-  test('one changed byte never causes an error', () => {
-    fc.assert(
+  test('one changed byte never causes an error', async () => {
+    await fc.assert(
       fc.property(messages, fc.nat(), fc.nat(255), (list, at, byte) => {
         const frame = Buffer.from(encodePeerFrame(header, list));
         const bodyAt = frame.readUInt8(13);

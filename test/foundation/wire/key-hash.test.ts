@@ -1,7 +1,7 @@
 // The hash of keys equals the published test vectors of MurmurHash3_x86_32, and a second
 // implementation that follows the definition line by line.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { groupOfKey, hashText } from '../../../src/foundation/wire/key-hash.ts';
 
@@ -38,9 +38,9 @@ describe('the hash of keys', () => {
     expect(hashText(text)).toBe(hash);
   });
 
-  test('is computed from the UTF-8 bytes', () => {
+  test('is computed from the UTF-8 bytes', async () => {
     const key = fc.oneof(fc.string({ unit: 'binary' }), fc.string());
-    fc.assert(
+    await fc.assert(
       fc.property(key, (text) => hashText(text) === murmurOf(new TextEncoder().encode(text))),
       { numRuns: 300 },
     );

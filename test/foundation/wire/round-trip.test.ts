@@ -1,7 +1,7 @@
 // Random values of every kind of message, command, row and record are encoded and decoded without a
 // change. Damaged bytes are either decoded or throw MalformedError.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { RemovedRow } from '../../../src/core/model/applied-state.ts';
 import { featureLevelOfThisBuild } from '../../../src/core/model/control-row.ts';
@@ -66,8 +66,8 @@ const kinds = Object.entries(unions).flatMap(([name, { kinds }]) =>
 describe.each(kinds)('%s "%s"', (_name, _kind, schema) => {
   const { write, read } = codecOf(schema);
 
-  test('is decoded as it was encoded', () => {
-    fc.assert(
+  test('is decoded as it was encoded', async () => {
+    await fc.assert(
       fc.property(arbitraryOf(schema), (value) => {
         expect(read(unpack(pack(write(value))), 'value')).toEqual(value);
       }),
@@ -75,8 +75,8 @@ describe.each(kinds)('%s "%s"', (_name, _kind, schema) => {
     );
   });
 
-  test('throws only MalformedError when a byte has changed', () => {
-    fc.assert(
+  test('throws only MalformedError when a byte has changed', async () => {
+    await fc.assert(
       fc.property(arbitraryOf(schema), fc.nat(), fc.nat(255), (value, at, byte) => {
         const bytes = pack(write(value));
         bytes[at % bytes.length] = byte;
@@ -92,9 +92,9 @@ describe.each(kinds)('%s "%s"', (_name, _kind, schema) => {
 });
 
 describe('frames', () => {
-  test('between nodes keep their header and their messages', () => {
+  test('between nodes keep their header and their messages', async () => {
     const messages = fc.array(arbitraryOf(peerMessage), { maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(messages, (messages) => {
         expect(decodePeerFrame(encodePeerFrame(header, messages), { clusterId })).toEqual({
           kind: 'frame',
@@ -106,8 +106,8 @@ describe('frames', () => {
     );
   });
 
-  test('with a removal notice name the sender and the removed node', () => {
-    fc.assert(
+  test('with a removal notice name the sender and the removed node', async () => {
+    await fc.assert(
       fc.property(arbitraryOf(storageId), (removed) => {
         expect(decodePeerFrame(encodeRemovalNotice(header, removed), { clusterId })).toEqual({
           kind: 'removal',
@@ -124,8 +124,8 @@ describe('frames', () => {
     expect(decoded).toMatchObject({ kind: 'frame', header: { receivedBytes: 0 }, messages: [] });
   });
 
-  test('from clients keep their requests', () => {
-    fc.assert(
+  test('from clients keep their requests', async () => {
+    await fc.assert(
       fc.property(fc.array(arbitraryOf(request), { maxLength: 5 }), (requests) => {
         expect(decodeRequests(encodeRequests({ clusterId, requests }), { clusterId })).toEqual({
           kind: 'frame',
@@ -138,8 +138,8 @@ describe('frames', () => {
     );
   });
 
-  test('to clients keep their replies', () => {
-    fc.assert(
+  test('to clients keep their replies', async () => {
+    await fc.assert(
       fc.property(fc.array(arbitraryOf(reply), { maxLength: 5 }), (replies) => {
         const decoded = decodeReplies(encodeReplies({ clusterId, replies }), { clusterId });
         expect(decoded).toEqual({ kind: 'frame', replies });
@@ -166,8 +166,8 @@ describe('frames', () => {
 });
 
 describe('stored bytes', () => {
-  test('of log entries are decoded as they were encoded', () => {
-    fc.assert(
+  test('of log entries are decoded as they were encoded', async () => {
+    await fc.assert(
       fc.property(entry, (each) => {
         expect(decodeEntry(encodeEntry(each))).toEqual(each);
       }),
@@ -175,17 +175,17 @@ describe('stored bytes', () => {
     );
   });
 
-  test('of dropped groups are decoded as they were encoded', () => {
+  test('of dropped groups are decoded as they were encoded', async () => {
     const dropped = arbitraryOf(logRecord).filter((record) => record.kind === 'group-dropped');
-    fc.assert(
+    await fc.assert(
       fc.property(dropped, ({ kind: _, ...drop }) => {
         expect(decodeDrop(encodeDrop(drop))).toEqual(drop);
       }),
     );
   });
 
-  test('of applied points are decoded as they were encoded', () => {
-    fc.assert(
+  test('of applied points are decoded as they were encoded', async () => {
+    await fc.assert(
       fc.property(arbitraryOf(appliedPoint), (point) => {
         expect(decodeAppliedPoint(encodeAppliedPoint(point))).toEqual(point);
       }),
@@ -193,7 +193,7 @@ describe('stored bytes', () => {
   });
 });
 
-test('only the rows with the same identity have the same key', () => {
+test('only the rows with the same identity have the same key', async () => {
   const identity = (row: RemovedRow | { readonly kind: string }): unknown => {
     if ('clientId' in row) return [row.kind, row.clientId];
     if ('number' in row) return [row.kind, row.number];
@@ -205,7 +205,7 @@ test('only the rows with the same identity have the same key', () => {
     return 'key' in row ? [row.kind, row.key] : [row.kind];
   };
   const rows = arbitraryOf(stateRow);
-  fc.assert(
+  await fc.assert(
     fc.property(rows, rows, (a, b) => {
       const same = JSON.stringify(identity(a)) === JSON.stringify(identity(b));
       expect(rowKey(a) === rowKey(b)).toBe(same);

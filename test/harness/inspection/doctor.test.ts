@@ -1,16 +1,7 @@
-// What `dsys doctor` advises about the version of Node.js, and when a native addon does not load.
+// What `dsys doctor` advises when a native addon does not load.
 
 import { expect, test } from 'vitest';
-import { addonFix, nodeVersion } from '../../../src/harness/inspection/doctor.ts';
-
-test.each([
-  ['18.20.0', 'fail', /^install/],
-  ['20.19.0', 'ok', /faster on Node.js 24/],
-  ['22.12.0', 'ok', /faster on Node.js 24/],
-  ['24.0.0', 'ok', /^$/],
-])('on Node.js %s', (version, verdict, fix) => {
-  expect(nodeVersion(version)).toMatchObject({ verdict, fix: expect.stringMatching(fix) });
-});
+import { addonFix } from '../../../src/harness/inspection/doctor.ts';
 
 test.each([
   ['linux', 'x64', '6.1.0', '/opt/dsys', /^install dsys again/],

@@ -25,7 +25,7 @@ async function observeIdleService(): Promise<Traffic> {
   const traffic = new Traffic(new Set(), new AbortController().signal);
   const observed = traffic.observeIdle(0);
   for (let round = 0; round < 2; round++) {
-    for (const beganMs = wallMs(); wallMs() === beganMs; );
+    for (const beganMs = wallMs(); wallMs() === beganMs;);
     for (const message of [reply(work), reply('BEGIN'), reply(claim, 'no rows'), reply('COMMIT')])
       traffic.onMessage(message, link);
   }

@@ -183,7 +183,7 @@ try {
   writeJson('package.json', { type: 'module', private: true });
   for (const [, text, name] of examples) write(`src/${name}`, text);
   const packages = [
-    '@types/node@20',
+    '@types/node@26',
     'vitest@4',
     'jest@30',
     '@jest/globals@30',

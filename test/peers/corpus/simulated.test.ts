@@ -1,6 +1,6 @@
 // Runs the corpus in the simulator.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { simulate } from '../../../src/simulation/programs/simulate.ts';
 import type { RequestsOptions } from '../../../src/verification/requests/types.ts';
@@ -44,13 +44,13 @@ const seed = Number(process.env.DSYS_SEED ?? 1);
 
 testEntries(entries, search);
 
-describe(`adding requests to a path never hides a finding (seed ${seed})`, () => {
+describe(`adding requests to a path never hides a finding (seed ${seed})`, async () => {
   // An earlier request must leave the bug its chance, so it may not use up a voucher or a name.
   const earlier = ['/lookup', '/deposit', '/transfer', '/cart', '/orders', '/missing'];
   const later = [...earlier, '/withdraw', '/extend', '/save', '/signup', '/redeem', '/login'];
   const requestTo = (targets: readonly string[]) =>
     fc.constantFrom(...targets.flatMap((target) => [`GET ${target}`, `PUT ${target}`]));
-  const additions = fc.sample(fc.tuple(requestTo(earlier), requestTo(later)), {
+  const additions = await fc.sample(fc.tuple(requestTo(earlier), requestTo(later)), {
     seed,
     numRuns: entries.length,
   });

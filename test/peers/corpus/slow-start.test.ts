@@ -2,14 +2,14 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { office } from '../live/office.ts';
 import { createPlace, posts, start } from '../live/shop.ts';
 
 const seed = Number(process.env.DSYS_SEED ?? 1);
 /** A loop in the web process is noticed only while that process keeps running, which limits its delay. */
-const cases = [
+const workers = [
   { place: 'its own process', worker: 'poll', min: 3000, max: 9000 },
   { place: 'the web process', worker: 'poll', min: 1000, max: 3000 },
   { place: 'the web process', worker: 'poll', min: 4000, max: 7000 },
@@ -17,10 +17,11 @@ const cases = [
   { place: 'the web process', worker: 'memory', min: 2000, max: 3000 },
   // On a busy machine, the survey's path may come so late that it does not notice the slow start.
   { place: 'the web process', worker: 'memory', min: 4000, max: 5000, isSurveyLate: true },
-].map((each, at) => ({
-  ...each,
-  startMs: fc.sample(fc.noBias(fc.integer(each)), { seed: seed + at, numRuns: 1 })[0],
-}));
+];
+const cases = await Array.fromAsync(workers, async (each, at) => {
+  const [startMs] = await fc.sample(fc.noBias(fc.integer(each)), { seed: seed + at, numRuns: 1 });
+  return { ...each, startMs };
+});
 
 it.concurrent.each(cases)(
   `finds the lost job of a $worker worker in $place that starts after $startMs ms (seed ${seed})`,

@@ -3,7 +3,7 @@
 
 import { connect } from 'node:net';
 import { execa } from 'execa';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Redis as IoRedis } from 'ioredis';
 import { createClient } from 'redis';
 import { describe, expect, test } from 'vitest';
@@ -196,14 +196,16 @@ test('patterns match the same keys as in Redis', async () => {
   const here = new IoRedis(urlOf(ports.dsys));
   const there = new IoRedis(urlOf(ports.redis));
   const characters = ['a', 'b', 'c', '-', ']', '[', '^', '\\', '*', '?'];
-  const text = fc.array(fc.constantFrom(...characters), { minLength: 1, maxLength: 7 });
-  const keys = fc.sample(text, { numRuns: 300, seed: 1 }).map((parts) => parts.join(''));
+  const text = fc
+    .array(fc.constantFrom(...characters), { minLength: 1, maxLength: 7 })
+    .map((parts) => parts.join(''));
+  const keys = await fc.sample(text, { numRuns: 300, seed: 1 });
   for (const redis of [here, there]) {
     const old = await redis.keys('*');
     if (old.length > 0) await redis.del(old);
     await redis.mset(new Map(keys.map((key) => [key, '1'])));
   }
-  for (const pattern of fc.sample(text, { numRuns: 500, seed: 2 }).map((parts) => parts.join(''))) {
+  for (const pattern of await fc.sample(text, { numRuns: 500, seed: 2 })) {
     const found = await Promise.all([here, there].map((redis) => redis.keys(pattern)));
     expect([pattern, found[0]?.sort()]).toEqual([pattern, found[1]?.sort()]);
   }

@@ -153,8 +153,8 @@ describe.each([2, 3])('RESP%i', (protocol) => {
     'random commands of %s',
     (_, grammar) => {
       for (const [at, [name, way]] of Object.entries(ways).entries())
-        test(name, () =>
-          compare(way(randomCommands(grammar, 500, seed * 100 + protocol * 10 + at))),
+        test(name, async () =>
+          compare(way(await randomCommands(grammar, 500, seed * 100 + protocol * 10 + at))),
         );
     },
   );

@@ -1,7 +1,7 @@
 // Every function of Lua that takes or returns a number, with generated arguments, on the gateway and on
 // Redis 7.0 for x86-64. FAST_CHECK_SEED=N generates other arguments.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import { Losses } from '../../../src/foundation/faults/losses.ts';
 import { GatewayFaults } from '../../../src/redis/faults.ts';
@@ -199,13 +199,13 @@ const prelude = `
     lines[#lines + 1] = show(pcall(work))
   end`;
 
-function generate(template: string): string[] {
+async function generate(template: string): Promise<string[]> {
   const parts = template
     .split(/\$([a-zA-Z]+)/)
     .map((part, at) =>
       at % 2 === 0 ? fc.constant(part) : (generators[part] as fc.Arbitrary<string>),
     );
-  return [...new Set(fc.sample(joined(...parts), { seed, numRuns: 200 }))];
+  return [...new Set(await fc.sample(joined(...parts), { seed, numRuns: 200 }))];
 }
 
 async function evaluate(port: number, source: string, protocol = 2): Promise<string> {
@@ -215,7 +215,7 @@ async function evaluate(port: number, source: string, protocol = 2): Promise<str
 }
 
 async function findDifferences(template: string, isSame: (a: string, b: string) => boolean) {
-  const expressions = generate(template);
+  const expressions = await generate(template);
   // Without the call of `select`, this would be a tail call, and errors would have no line.
   const tries = expressions.map((each) => `try(function() return select(1, ${each}) end)`);
   const source = [prelude, ...tries, "return table.concat(lines, '\\n')"].join('\n');
@@ -246,7 +246,8 @@ test.each(roundedCalls.map((call) => [call]))('%s, except for the last bits', as
 });
 
 test.each([2, 3])('numbers in replies of RESP%i', async (protocol) => {
-  const source = `return {${generate('$real, {double = $real}').join(', ')}, 0/0}`;
+  const numbers = await generate('$real, {double = $real}');
+  const source = `return {${numbers.join(', ')}, 0/0}`;
   const expected = await evaluate(ports.redis, source, protocol);
   expect(await evaluate(ports.dsys, source, protocol)).toBe(expected);
 });

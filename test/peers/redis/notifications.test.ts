@@ -49,10 +49,10 @@ const ways: readonly ((words: readonly string[]) => Lines)[] = [
 describe('events of random commands, alone, in MULTI and in scripts', () => {
   test.each(Object.entries({ ...grammars, 'all types': Object.values(grammars).join('') }))(
     '%s',
-    (_, grammar) =>
+    async (_, grammar) =>
       compare(
         'AEn',
-        randomCommands(grammar, 600, seed).map((words, at) => ways[at % 3]?.(words) ?? []),
+        (await randomCommands(grammar, 600, seed)).map((words, at) => ways[at % 3]?.(words) ?? []),
       ),
   );
 });

@@ -1,6 +1,6 @@
 // Generates commands from a grammar. A few of them get a wrong word, or a key of another type.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** What a word in capitals stands for. */
 const vocabulary: Readonly<Record<string, string>> = {
@@ -88,7 +88,7 @@ function wordsFor(term: string): fc.Arbitrary<string[]> {
 }
 
 /** The key `wrong` is meant to hold a string. */
-export function randomCommands(grammar: string, count: number, seed: number): string[][] {
+export function randomCommands(grammar: string, count: number, seed: number): Promise<string[][]> {
   const right = fc.oneof(...linesOf(grammar).map((rule) => joined(rule.split(' ').map(wordsFor))));
   const mistaken = fc
     .tuple(right, fc.nat())
@@ -98,5 +98,5 @@ export function randomCommands(grammar: string, count: number, seed: number): st
     .filter(([words, at]) => words[1 + (at % words.length)] !== 'lex')
     .map(([words, at]) => words.toSpliced(1 + (at % words.length), 1, 'wrong'));
   const any = fc.oneof({ arbitrary: right, weight: 7 }, { arbitrary: mistaken, weight: 1 });
-  return fc.sample(any, { numRuns: count, seed, unbiased: true });
+  return fc.sample(fc.noBias(any), { numRuns: count, seed });
 }

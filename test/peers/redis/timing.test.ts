@@ -2,7 +2,7 @@
 // order must get the same replies from both. Concurrent ones must keep the same invariants on both.
 // FAST_CHECK_SEED=N generates other commands.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { RawClient } from '../../redis/raw-client.ts';
 import { grammars, randomCommands } from './random-commands.ts';
@@ -13,8 +13,8 @@ const seed = Number(process.env.FAST_CHECK_SEED ?? 1);
 
 type Line = string | readonly string[];
 
-function sample<Value>(values: fc.Arbitrary<Value>, count: number, salt = 0): Value[] {
-  return fc.sample(values, { numRuns: count, seed: seed * 100 + salt, unbiased: true });
+function sample<Value>(values: fc.Arbitrary<Value>, count: number, salt = 0): Promise<Value[]> {
+  return fc.sample(fc.noBias(values), { numRuns: count, seed: seed * 100 + salt });
 }
 
 async function pipeline(client: RawClient, lines: readonly Line[]): Promise<string[]> {
@@ -49,15 +49,15 @@ interface Step {
 }
 
 /** Client 0 watches keys and ends with EXEC, while the others change them. */
-function stepsOf(grammar: string, salt: number): Step[] {
-  const commands = randomCommands(grammar, 1500, seed * 100 + salt);
+async function stepsOf(grammar: string, salt: number): Promise<Step[]> {
+  const commands = await randomCommands(grammar, 1500, seed * 100 + salt);
   const shapes = fc.record({
     client: fc.nat(2),
     depth: fc.constantFrom(1, 1, 2, 5, 30),
     watched: fc.constantFrom(...keys),
     expiring: fc.oneof(fc.constant([]), fc.subarray(keys)),
   });
-  return sample(shapes, 80, salt).map(({ client, depth, watched, expiring }) => {
+  return (await sample(shapes, 80, salt)).map(({ client, depth, watched, expiring }) => {
     const lines = commands.splice(0, depth);
     if (client > 0) return { client, lines, expiring };
     return { client, lines: ['multi', ...lines, 'exec', `watch ${watched}`], expiring };
@@ -88,7 +88,7 @@ test.each([
   ['strings', grammars.strings, 2],
   ['all types', all, 3],
 ])('pipelines, expiries and WATCH with %s get the replies of Redis', async (_, grammar, salt) => {
-  const steps = stepsOf(grammar, salt);
+  const steps = await stepsOf(grammar, salt);
   expect(await transcriptOf(ports.dsys, steps)).toEqual(await transcriptOf(ports.redis, steps));
 });
 
@@ -119,7 +119,7 @@ describe.each(['redis', 'dsys'] as const)('concurrent clients of %s', (server) =
   test('see the writes of a connection in their order', async () => {
     // Each round raises the keys to its number, from the first to the last. So if they are read from the last
     // to the first, the numbers never fall.
-    const kinds = sample(fc.constantFrom('set', 'incr', 'hset', 'script'), 12);
+    const kinds = await sample(fc.constantFrom('set', 'incr', 'hset', 'script'), 12);
     const writeOf = (kind: string, at: number, round: number): Line =>
       ({
         incr: `incr k${at}`,
@@ -142,13 +142,12 @@ describe.each(['redis', 'dsys'] as const)('concurrent clients of %s', (server) =
 
   test('see all or nothing of a command with many keys', async () => {
     const names = Array.from({ length: 300 }, (_, at) => `k${at}`);
-    const rounds = sample(fc.constantFrom('mset', 'mset', 'del', 'flushall'), 30).map(
-      (name, round) => [
-        { mset: ['mset', ...names.flatMap((key) => [key, `${round}`])], del: ['del', ...names] }[
-          name as string
-        ] ?? name,
-      ],
-    );
+    const commands = await sample(fc.constantFrom('mset', 'mset', 'del', 'flushall'), 30);
+    const rounds = commands.map((name, round) => [
+      { mset: ['mset', ...names.flatMap((key) => [key, `${round}`])], del: ['del', ...names] }[
+        name as string
+      ] ?? name,
+    ]);
     await whileWriting(rounds, async (reader, number) => {
       if (number === 0)
         expect(new Set(stringsOf(await reader.call(['mget', ...names]))).size).toBe(1);

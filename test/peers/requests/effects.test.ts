@@ -69,7 +69,7 @@ function expectDuplicateMail(outcome: Outcome, host: string): void {
   else expect(outcome.text).toContain(host);
 }
 
-for (const [at, service] of generateServices(seed, count).entries()) {
+for (const [at, service] of (await generateServices(seed, count)).entries()) {
   const { effects, target, defect } = service;
   const { name, mailHost, entry, entryIfAltered } = target.kind;
   const contents = effects.map(({ kind, label }) => `${kind.name} (${label})`).join(', ');

@@ -2,7 +2,7 @@
 // given a defect, and that defect shows only after a connection has been reset.
 
 import { randomBytes, randomUUID } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { SimulateOptions } from '../../../src/simulation/programs/simulate.ts';
 import { withSchema } from '../postgres/simulated.ts';
 import { type Kind, kinds, rightAmount, serveSmtp, wrongAmount } from './effect-kinds.ts';
@@ -39,22 +39,21 @@ const pairs = kinds.flatMap((kind) =>
 );
 
 /** Every pair of a kind and a defect occurs once before any occurs again. */
-export function generateServices(seed: number, count: number): Service[] {
+export async function generateServices(seed: number, count: number): Promise<Service[]> {
   const label = fc.constantFrom(...(Object.keys(labels) as Effect['label'][]));
   const effect = fc.record({ kind: fc.constantFrom(...kinds), label });
   const others = fc.uniqueArray(effect, { maxLength: 2, selector: ({ kind }) => kind });
   const surroundings = fc.record({ label, others, position: fc.nat(2) });
   const shuffled = fc.shuffledSubarray(pairs, { minLength: pairs.length });
   const rounds = Math.ceil(count / pairs.length);
-  const order = fc.sample(shuffled, { seed, numRuns: rounds, unbiased: true }).flat();
-  return fc
-    .sample(surroundings, { seed, numRuns: count, unbiased: true })
-    .map(({ label, others, position }, at) => {
-      const { kind, defect } = order[at] as (typeof pairs)[number];
-      const target = { kind, label };
-      const effects = others.filter((other) => other.kind !== kind).toSpliced(position, 0, target);
-      return { effects, target, defect };
-    });
+  const order = (await fc.sample(fc.noBias(shuffled), { seed, numRuns: rounds })).flat();
+  const drawn = await fc.sample(fc.noBias(surroundings), { seed, numRuns: count });
+  return drawn.map(({ label, others, position }, at) => {
+    const { kind, defect } = order[at] as (typeof pairs)[number];
+    const target = { kind, label };
+    const effects = others.filter((other) => other.kind !== kind).toSpliced(position, 0, target);
+    return { effects, target, defect };
+  });
 }
 
 const commonSchema = `

@@ -40,7 +40,7 @@ describe.each(Object.entries(grammars).slice(1))('random commands of %s', (name,
     const whole = open(new MemoryStore(), storageLimits);
     let logged = open();
     let hadLogs = false;
-    const commands = randomCommands(grammar, 1200, 1);
+    const commands = await randomCommands(grammar, 1200, 1);
     if (name === 'keys') commands.unshift('rpush l1 1 2 3'.split(' '));
     for (const [at, words] of commands.entries()) {
       if (at % 37 === 0) logged = open(logged.store);

@@ -77,7 +77,10 @@ const onPaths: Cases = {
     ['/private', 0o700],
     ...['/a/b/c', '/a/b/d', '/a/b', '/door', '/file', '/file/x'].map((path) => [path, recursive]),
   ],
-  rmdir: each('/door', '/empty/.', '/empty', '/full', '/file', '/missing'),
+  rmdir: [
+    ...each('/door', '/empty/.', '/empty', '/full', '/file', '/missing'),
+    ['/full', recursive],
+  ],
   unlink: each('/file/', '/link', '/file', '/file', '/dangling', '/empty'),
   rm: [['/door'], ['/empty'], ['/full', recursive], ['/missing', { force: true }], ['/file']],
   rename: pairs(

@@ -23,11 +23,9 @@ interface Surface {
 /** In a process of its own, because the test runner adds globals. */
 function readSurface(): Surface {
   const main = save({
-    'main.js': `const { builtinModules, isBuiltin } = require('node:module');
+    'main.js': `const { builtinModules } = require('node:module');
       const globals = Object.getOwnPropertyNames(globalThis);
-      // Before Node.js 24, the list lacks the modules that need the prefix.
-      const names = [...builtinModules, 'sea', 'sqlite', 'test', 'test/reporters']
-        .map((name) => name.replace('node:', '')).filter((name) => isBuiltin('node:' + name));
+      const names = builtinModules.map((name) => name.replace('node:', ''));
       const functionsOf = (exports) => Object.getOwnPropertyNames(exports)
         .filter((name) => typeof exports[name] === 'function');
       const modules = names.map((name) => [name, functionsOf(require('node:' + name))]);

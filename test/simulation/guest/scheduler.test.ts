@@ -1,12 +1,12 @@
 // The order in which simulated events happen.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Scheduler } from '../../../src/simulation/guest/scheduler.ts';
 
 test('events happen by time, then in the order in which they were made, unless they are canceled', () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.tuple(fc.nat(20), fc.boolean()), { size: 'medium' }),
       async (wanted) => {
         const scheduler = new Scheduler();

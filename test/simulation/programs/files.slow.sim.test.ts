@@ -104,7 +104,7 @@ test('a program that writes without end is stopped', async () => {
   });
   expect(large.message).toMatch(/^seed \d: ENOSPC/);
   const small = await failure(options, ({ dir }) => {
-    for (const file = fs.openSync(join(dir, 'log'), 'a'); ; ) fs.writeSync(file, 'a');
+    for (const file = fs.openSync(join(dir, 'log'), 'a'); ;) fs.writeSync(file, 'a');
   });
   expect(small.message).toMatch(/has not ended after 200000 steps; it keeps repeating: test write/);
 });

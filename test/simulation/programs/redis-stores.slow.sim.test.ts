@@ -35,7 +35,7 @@ async function callAll(client: RawClient, commands: readonly (string | string[])
 const inScript = (words: string[]) => ['eval', 'return redis.pcall(unpack(ARGV))', '0', ...words];
 
 test.each(Object.entries(grammars))('random commands of %s', async (_, grammar) => {
-  const commands = randomCommands(grammar, 160, 1);
+  const commands = await randomCommands(grammar, 160, 1);
   const replies = await onBothStores((open) =>
     callAll(open(), [
       'set wrong text',

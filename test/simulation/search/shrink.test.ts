@@ -1,6 +1,6 @@
 // The smallest failing part of a list, against predicates whose result is known.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { minimize } from '../../../src/simulation/search/shrink.ts';
 
@@ -19,7 +19,7 @@ describe('the smallest part that fails', () => {
 
   it('has exactly the needed items, in order', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.integer({ min: 1, max: 120 }).chain((count) =>
           fc.record({
             count: fc.constant(count),
@@ -37,7 +37,7 @@ describe('the smallest part that fails', () => {
 
   it('needs each of its items, even when items depend on each other', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 2, max: 40 }), fc.nat(), async (count, salt) => {
+      fc.property(fc.integer({ min: 2, max: 40 }), fc.nat(), async (count, salt) => {
         // Fails when the sum is a multiple: no part of it is needed for itself.
         const fails = async (items: readonly number[]) =>
           items.reduce((sum, item) => sum + item + salt, 0) % 3 === 0 && items.length > 1;

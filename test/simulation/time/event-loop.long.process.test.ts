@@ -80,13 +80,6 @@ const scripts: Readonly<Record<string, string>> = {
     const soon = setImmediate(() => undefined);
     show(soon);
     process.on('exit', () => show(soon));`,
-  'an object that is enrolled as a timer.cjs': `
-    process.noDeprecation = true;
-    const timers = load('timers');
-    const [kept, removed] = ['kept', 'removed'].map((name) => ({ _onTimeout: () => see(name) }));
-    see('enroll' in timers);
-    for (const item of [kept, removed]) { timers.enroll?.(item, 1); timers.active?.(item); }
-    timers.unenroll?.(removed);`,
   'an unreferenced immediate.cjs': `see('main'); setImmediate(see, 'never').unref();`,
   'invalid arguments of timers.mjs': `
     const { setTimeout: sleep, setInterval: every } = load('timers/promises');

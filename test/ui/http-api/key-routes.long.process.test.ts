@@ -238,7 +238,7 @@ test('data commands start no process, and each holder of a lock has its own name
     const all = createInterface({ input })
       .on('error', () => undefined)
       [Symbol.asyncIterator]();
-    return async () => JSON.parse((await all.next()).value ?? null);
+    return async () => JSON.parse((await all.next()).value ?? 'null');
   };
   const change = await lines('GET watch?prefix=w&limit=1');
   for (const target of [

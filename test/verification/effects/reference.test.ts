@@ -1,6 +1,6 @@
 // The rules by which the effects of two runs are compared.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type Change,
@@ -48,7 +48,7 @@ function createReference(runs: Pick<ReferenceRuns, 'effect'> & Partial<Reference
 }
 
 describe('an effect', () => {
-  it('depends only on the rows before and after', () => {
+  it('depends only on the rows before and after', async () => {
     const step = fc.tuple(fc.constantFrom('1', '2', '3'), fc.constantFrom('a', 'b', null));
     const property = fc.property(fc.array(step), fc.constantFrom(['id'], []), (steps, key) => {
       const before = new Map<string, Row | null>([['1', { id: '1', n: 'a' }]]);
@@ -66,7 +66,7 @@ describe('an effect', () => {
           .sort();
       expect(sorted(writes)).toEqual(sorted(direct));
     });
-    fc.assert(property, { seed: 1 });
+    await fc.assert(property, { seed: 1 });
   });
 
   it('has only the cells that changed', () => {
@@ -241,7 +241,7 @@ describe('a reference', () => {
     expect([...reference.masks]).toEqual([['t.data.extra', 'unstable']]);
   });
 
-  it('accepts each run without faults, whatever its JSON is', () => {
+  it('accepts each run without faults, whatever its JSON is', async () => {
     const key = fc.constantFrom('a', 'b', 'c', 'd', '0', '', '*', 'a.b');
     const document = fc.object({ key, values: [fc.constant(1)], maxDepth: 2, maxKeys: 3 });
     const property = fc.property(fc.array(document, { minLength: 2, maxLength: 4 }), (all) => {
@@ -251,7 +251,7 @@ describe('a reference', () => {
       const { accepts } = createReference({ effect, variants });
       return variants.every((variant) => accepts(variant));
     });
-    fc.assert(property, { seed: 1, numRuns: 500 });
+    await fc.assert(property, { seed: 1, numRuns: 500 });
   });
 
   it('counts the generated ids of a list in a text', () => {

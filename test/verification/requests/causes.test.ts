@@ -1,6 +1,6 @@
 // Which findings have one cause, what its id is, and what that id accepts.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { accepts, groupByCause } from '../../../src/verification/requests/report/causes.ts';
 import type { Finding, Kind } from '../../../src/verification/requests/report/findings.ts';
@@ -118,7 +118,7 @@ describe('an id', () => {
     expect(ids).toEqual(['POST /a, POST /b + POST /c: bypass']);
   });
 
-  it('accepts all runs of its cause, whatever their order is', () => {
+  it('accepts all runs of its cause, whatever their order is', async () => {
     const text = fc
       .tuple(
         fc.constantFrom('POST /a', 'POST /b', 'POST /c'),
@@ -132,6 +132,6 @@ describe('an id', () => {
         expect(findings.filter((each) => !accepts(id, each))).toEqual([]);
       expect(idsOf(...texts.toReversed()).sort()).toEqual(idsOf(...texts).sort());
     });
-    fc.assert(property, { seed: 1 });
+    await fc.assert(property, { seed: 1 });
   });
 });

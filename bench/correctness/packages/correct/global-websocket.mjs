@@ -1,4 +1,4 @@
-// The global WebSocket of Node.js 22 delivers messages unchanged.
+// The global WebSocket delivers messages unchanged.
 
 import { once } from 'node:events';
 import { expectEchoes } from '../echoes.mjs';

@@ -1,4 +1,4 @@
-// The test of better-sqlite3, with the SQLite of Node.js 22.
+// The test of better-sqlite3, with the SQLite of Node.js.
 
 const file = new URL('../programs/bank-server.mjs', import.meta.url);
 

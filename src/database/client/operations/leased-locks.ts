@@ -47,7 +47,7 @@ export class LeasedLocks {
     checkDurations(ttlMs, waitMs);
     const { platform } = this.#requests;
     const deadline = platform.nowMs() + waitMs;
-    for (let slowLeases = 0; ; ) {
+    for (let slowLeases = 0; ;) {
       const askedAt = platform.nowMs();
       const lease = await this.#beginLease(ttlMs, { waitMs: deadline - askedAt, signal });
       const roundTripMs = platform.nowMs() - askedAt;

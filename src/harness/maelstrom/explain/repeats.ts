@@ -2,7 +2,6 @@
 // request that is always rejected, or that rejection.
 
 import type { MessageEvent } from '../../../database/events/node-events.ts';
-import { groupBy } from '../../../foundation/arrays.ts';
 import { shortened } from '../../../foundation/phrases.ts';
 import { listOf, messageText } from '../../../timeline/format-event.ts';
 
@@ -21,7 +20,7 @@ const textLengthMax = 120;
  * as the same.
  */
 export function findRepeats(messages: readonly MessageEvent[]): readonly Repeat[] {
-  const groups = groupBy(messages, (message) => {
+  const groups = Map.groupBy(messages, (message) => {
     const shape = shortened(messageText(message).replaceAll(/\d+/g, '0'), textLengthMax / 2);
     return JSON.stringify([message.from, shape, message.program?.isLost]);
   });

@@ -253,7 +253,7 @@ function generateLeaderChanges(context: Context): readonly PlannedFault[] {
 function generateInsideCuts(context: Context): readonly PlannedFault[] {
   const { random, diskMoments, timeMs } = context;
   const planned: PlannedFault[] = [];
-  for (let afterMs = generateMs(context, 1, 4) % timeMs; afterMs < timeMs; ) {
+  for (let afterMs = generateMs(context, 1, 4) % timeMs; afterMs < timeMs;) {
     const inside = pick(random, diskMoments);
     const cuts = shuffled(random, context.members).map(
       (node) => ({ kind: 'disk', how: 'power-cut', node }) as const,

@@ -23,8 +23,7 @@ export interface Job {
 }
 
 export type WorkerReply =
-  | { readonly played: SimulatedTestResult }
-  | { readonly error: DsysErrorOptions };
+  { readonly played: SimulatedTestResult } | { readonly error: DsysErrorOptions };
 
 /** Counters in shared memory, because a thread that is stuck in a loop cannot send messages. */
 export interface Heartbeat {

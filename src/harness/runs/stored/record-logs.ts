@@ -29,7 +29,7 @@ async function record({ paths, nodes }: Cluster, run: Run, signal: AbortSignal):
     const { log: path } = nodePaths(paths, name);
     return new Tail({ name, path }, statSync(path, { throwIfNoEntry: false })?.size);
   });
-  for (let left = linesMax; left > 0 && !signal.aborted; ) {
+  for (let left = linesMax; left > 0 && !signal.aborted;) {
     await pause(everyMs);
     const t = rounded(monotonicMs() - began);
     const events = readEvents(logs, t, left);

@@ -93,7 +93,7 @@ export class FullReads {
   async repeat(over: AbortSignal): Promise<void> {
     if (this.#work.workload.model !== 'set' || this.#hasSideEffects) return;
     const repeatAt = async (node: string): Promise<void> => {
-      for (let pauseMs = readPauseMsMin; !(await hasAborted(over, pauseMs)); ) {
+      for (let pauseMs = readPauseMsMin; !(await hasAborted(over, pauseMs));) {
         const { operations, error } = await this.#readAt(node);
         const { output = null, call = 0, return: end = 0 } = operations[0] ?? {};
         const size = isList(output) ? output.length : 0;

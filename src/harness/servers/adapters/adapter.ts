@@ -7,8 +7,7 @@ type Awaitable<Value> = Value | Promise<Value>;
 
 /** The default export of an adapter module: the adapter, or a function that returns it. */
 export type AdapterModule<Client> =
-  | ClientAdapter<Client>
-  | ((context: AdapterContext) => Awaitable<ClientAdapter<Client>>);
+  ClientAdapter<Client> | ((context: AdapterContext) => Awaitable<ClientAdapter<Client>>);
 
 export interface AdapterContext {
   /** The settings of the configuration file, with `--set` applied. */

@@ -224,7 +224,7 @@ function undoWrites(file: number, log: number): number {
       readSync(log, synced, from - start, until - from, position + from - offset);
     }
     dropped += synced.reduce((sum, byte, at) => sum + Number(byte !== current[at]), 0);
-    for (let at = 0; at < synced.length; ) at += writeSync(file, synced, at, undefined, start + at);
+    for (let at = 0; at < synced.length;) at += writeSync(file, synced, at, undefined, start + at);
   }
   return dropped;
 }
@@ -234,7 +234,7 @@ function readRecords(log: number): readonly UndoRecord[] {
   const { size } = fstatSync(log);
   const header = Buffer.alloc(recordBytes);
   const records: UndoRecord[] = [];
-  for (let at = 0; readSync(log, header, { position: at }) === recordBytes; ) {
+  for (let at = 0; readSync(log, header, { position: at }) === recordBytes;) {
     const field = (index: number) => Number(header.readBigInt64LE(8 * index));
     const record = {
       fileSize: field(0),

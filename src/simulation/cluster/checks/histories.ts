@@ -2,7 +2,6 @@
 // sum, and no read returned a value that was never written. The search is limited in steps, so the
 // result does not depend on the speed of the machine.
 
-import { groupBy } from '../../../foundation/arrays.ts';
 import type { Conventions, Operation } from '../../../verification/checkers/history/history.ts';
 import type { Json } from '../../../verification/checkers/history/json.ts';
 import { checkLinearizability } from '../../../verification/checkers/linearizability/linearizability.ts';
@@ -66,7 +65,7 @@ function isCounted(key: string): boolean {
 
 function byKey(history: readonly Operation[]): ReadonlyMap<string, readonly Operation[]> {
   const checked = history.filter(({ key }) => isLinearizable(key ?? ''));
-  return groupBy(checked, ({ key }) => key ?? '');
+  return Map.groupBy(checked, ({ key }) => key ?? '');
 }
 
 /**

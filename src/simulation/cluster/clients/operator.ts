@@ -315,7 +315,7 @@ class MembershipChange {
   async #request(
     send: (options: { readonly timeoutMs: number }) => Promise<unknown>,
   ): Promise<DsysError | null> {
-    for (let refusals = 0; ; ) {
+    for (let refusals = 0; ;) {
       try {
         await send({ timeoutMs: this.#random.between(timeoutMs.min, timeoutMs.max) });
         return null;

@@ -209,7 +209,7 @@ export class ConfigurationChanges implements Invariant {
     { group, raft, from }: { group: GroupId; raft: ReplicaView['raft']; from: Written },
   ): number {
     let since = from.index;
-    for (let at: Written | null = from; at?.configuration.learners.includes(node); ) {
+    for (let at: Written | null = from; at?.configuration.learners.includes(node);) {
       since = at.index;
       at = this.#configurations.before(group, raft, at.index);
     }

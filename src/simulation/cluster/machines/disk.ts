@@ -443,7 +443,7 @@ export function joinParts(parts: readonly Uint8Array[]): Uint8Array {
 export function splitParts(bytes: Uint8Array): Uint8Array[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const parts: Uint8Array[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 4 + view.getUint32(at);
     parts.push(bytes.subarray(at + 4, end));
     at = end;

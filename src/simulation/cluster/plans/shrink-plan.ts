@@ -60,7 +60,7 @@ export function sizeOf({ nodes, ticks, faults, operations }: Plan): PlanSize {
 
 /** Removes half of the time, then a quarter of the rest, and so on down to a twentieth. */
 async function lessTime(shrinker: Shrinker<Plan>): Promise<void> {
-  for (let part = 2; part <= 20; ) {
+  for (let part = 2; part <= 20;) {
     const { ticks } = shrinker.plan;
     const shorter = Math.floor(ticks - ticks / part);
     if (shorter < 1 || shorter === ticks) return;

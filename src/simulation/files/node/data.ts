@@ -20,7 +20,6 @@ import {
   wrongType,
   wrongValue,
 } from './arguments.ts';
-import { nodeMajor, warnOnce } from './warnings.ts';
 
 const { COPYFILE_EXCL, O_CREAT, O_EXCL, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
 
@@ -124,10 +123,6 @@ export function ftruncate(calls: SystemCalls, fd: unknown, length?: unknown): St
 
 export function truncate(calls: SystemCalls, path: unknown, length?: unknown): Steps<void> {
   const bytes = lengthOf(length);
-  if (typeof path === 'number' && nodeMajor < 24) {
-    warnOnce(calls.guest, 'truncateDescriptor');
-    return ftruncate(calls, path, length);
-  }
   return withFile(calls, pathOf(path), [O_RDWR], (fd) => calls.ftruncate(fd, bytes));
 }
 
@@ -219,8 +214,7 @@ function* readAll(calls: SystemCalls, fd: number): Steps<Buffer> {
 }
 
 function* writeAll(calls: SystemCalls, fd: number, data: Uint8Array): Steps<void> {
-  for (let done = 0; done < data.length; )
-    done += yield* calls.write(fd, data.subarray(done), null);
+  for (let done = 0; done < data.length;) done += yield* calls.write(fd, data.subarray(done), null);
 }
 
 /** The arguments after a buffer are either three values or one object. */

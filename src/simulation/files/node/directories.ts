@@ -3,13 +3,21 @@
 import type { Dirent } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { pick } from '../../../core/model/random.ts';
+import type { Guest } from '../../guest/guest.ts';
 import { attributedTo, errnoOf, nodeError } from '../errors.ts';
 import type { Inode } from '../inodes.ts';
 import { type Steps, unless } from '../steps.ts';
 import type { SystemCalls } from '../system-calls.ts';
-import { encoded, expectBoolean, modeOf, type Options, optionsOf, pathOf } from './arguments.ts';
+import {
+  encoded,
+  expectBoolean,
+  modeOf,
+  type Options,
+  optionsOf,
+  pathOf,
+  wrongValue,
+} from './arguments.ts';
 import { direntOf } from './stats.ts';
-import { warnOnce } from './warnings.ts';
 
 const nameCharacters = [...'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789'];
 
@@ -48,10 +56,21 @@ function* mkdirWithParents(
   return first ?? path;
 }
 
+const warned = new WeakSet<Guest>();
+
+/** As in Node.js: with its words, and once per process. */
+function warnOfTemplate(guest: Guest): void {
+  if (warned.has(guest)) return;
+  warned.add(guest);
+  process.emitWarning(
+    'mkdtemp() templates ending with X are not portable. For details see: https://nodejs.org/api/fs.html',
+  );
+}
+
 export function* mkdtemp(calls: SystemCalls, given: unknown, second?: unknown) {
   const prefix = pathOf(given, 'prefix');
   const options = optionsOf(second);
-  if (prefix.endsWith('X')) warnOnce(calls.guest, 'templateWithX');
+  if (prefix.endsWith('X')) warnOfTemplate(calls.guest);
   for (;;) {
     const suffix = Array.from({ length: 6 }, () => pick(calls.random, nameCharacters)).join('');
     const path = `${prefix}${suffix}`;
@@ -103,10 +122,9 @@ function* entriesOf(calls: SystemCalls, path: string, options: Options, syscall:
 export function* rmdir(calls: SystemCalls, given: unknown, second?: unknown): Steps<void> {
   const path = pathOf(given);
   const { recursive } = optionsOf(second);
-  if (recursive) warnOnce(calls.guest, 'recursiveRmdir');
-  if (recursive && (yield* calls.stat({ link: path }, 'lstat', kindOf)) === 'directory')
-    yield* removeTree(calls, path, 'directory');
-  else yield* calls.remove('rmdir', path);
+  if (recursive !== undefined)
+    throw wrongValue('options.recursive', recursive, 'is no longer supported');
+  yield* calls.remove('rmdir', path);
 }
 
 export function* rm(calls: SystemCalls, given: unknown, second?: unknown): Steps<void> {

@@ -20,12 +20,6 @@ interface Request {
 /** Linux's default keep-alive settings. */
 const keepAliveDefault: KeepAlive = { idleMs: 7_200_000, probingMs: 9 * 75_000 };
 
-/**
- * True for libuv before 1.52. If a reset has already arrived when those versions read the last bytes, they
- * report a normal end of the stream instead of the reset.
- */
-const hidesLateResets = Number(process.versions.uv.split('.')[1]) < 52;
-
 export class SocketHandle extends Handle {
   /** Set by Node.js. */
   reading = false;
@@ -39,7 +33,6 @@ export class SocketHandle extends Handle {
   #userBuffer: Uint8Array | null = null;
   #isScheduled = false;
   #hasSeenEnd = false;
-  #takesResetForEnd = false;
   #isClosed = false;
 
   /**
@@ -133,7 +126,7 @@ export class SocketHandle extends Handle {
     return remote === undefined ? errnoOf('ENOTCONN') : this.#describe(out, remote);
   }
 
-  /** The defaults are those of libuv. Node.js 26 lets a program choose others. */
+  /** The defaults are those of libuv. A program can choose others. */
   setKeepAlive(isEnabled: boolean, idleSeconds: number, intervalSeconds = 1, probes = 10): number {
     const chosen = {
       idleMs: idleSeconds * 1000,
@@ -217,13 +210,11 @@ export class SocketHandle extends Handle {
     this.beforeRead();
     socket._unrefTimer();
     if (result.length === bytesMax || this.#end?.hasEnded) this.#schedule();
-    const isBeforeReset = result.length < bytesMax && this.#end?.isAtReset === true;
     const buffer = this.#userBuffer;
     if (!(buffer === null ? pushBytes(socket, result) : this.#passInBuffer(buffer, result))) {
       this.reading = false;
       this.readStop();
     }
-    this.#takesResetForEnd = isBeforeReset && this.reading && hidesLateResets;
   }
 
   /** Returns false if the callback of `onread` wants no more. */
@@ -240,7 +231,7 @@ export class SocketHandle extends Handle {
     this.#hasSeenEnd = true;
     this.setActive(false);
     this.#end?.link.onEndSeen(code);
-    if (code !== 'EOF' && !this.#takesResetForEnd) socket.destroy(systemError('read', code));
+    if (code !== 'EOF') socket.destroy(systemError('read', code));
     else {
       socket.push(null);
       socket.read(0);

@@ -38,11 +38,11 @@ export class Conditions {
     const trace = traceHere();
     const location = () => locationIn(trace.stack ?? '');
     const condition = { program, label, location, latestCheck: 'has not returned' };
-    let onClosed = (): void => undefined;
-    this.#open.set(condition, new Promise((resolve) => (onClosed = resolve)));
+    const closed = Promise.withResolvers<void>();
+    this.#open.set(condition, closed.promise);
     const close = (): void => {
       this.#open.delete(condition);
-      onClosed();
+      closed.resolve();
     };
     guest.atEnd(close);
     try {

@@ -102,6 +102,6 @@ export function formatPattern({ message, code }: ErrorText, varies = false): str
     .split(/\p{Cc}/u);
   if (line === '') return code === null ? String(/^\s*$/) : inspect(code);
   if (!varies) return inspect(line);
-  const parts = line.split(value).map((part) => part.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
+  const parts = line.split(value).map((part) => RegExp.escape(part));
   return String(new RegExp(parts.join('\\S+')));
 }

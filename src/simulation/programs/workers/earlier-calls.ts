@@ -6,8 +6,7 @@ import type { TestCall } from '../../search/replay-file.ts';
 import type { SimulateResult } from '../types.ts';
 
 export type CallOutcome =
-  | { readonly result: SimulateResult }
-  | { readonly error: DsysErrorOptions };
+  { readonly result: SimulateResult } | { readonly error: DsysErrorOptions };
 
 /** A script may call `simulate` in a loop without ever using a worker. */
 const outcomesMax = 200;

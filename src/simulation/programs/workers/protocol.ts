@@ -25,9 +25,7 @@ export type SentResult = Omit<ProgramRunResult, 'uses' | 'cause'>;
 
 /** A worker gets one plan at a time. It also sends heartbeats, which stop if a program never yields. */
 export type WorkerMessage =
-  | { readonly run: SentResult }
-  | { readonly error: DsysErrorOptions }
-  | { readonly isAlive: true };
+  { readonly run: SentResult } | { readonly error: DsysErrorOptions } | { readonly isAlive: true };
 
 export function send(socket: Socket, message: unknown): void {
   socket.write(`${JSON.stringify(message)}\n`);

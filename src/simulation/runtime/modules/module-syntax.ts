@@ -50,9 +50,7 @@ export interface ModuleHooks {
  * Rewrites a module as a generator. It yields once after `declare`, when its function declarations can be
  * imported.
  */
-export function rewriteModule(source: string): RewrittenModule {
-  // Node.js 20 also accepts the former keyword for import attributes.
-  const text = source.replaceAll(/(?<=\.json['"] *)assert(?= *\{)/g, 'with  ');
+export function rewriteModule(text: string): RewrittenModule {
   const program = acorn.parse(text, { ecmaVersion: 'latest', sourceType: 'module' });
   const edits = new Edits(text);
   const syntax = declarationsOf(program, edits);

@@ -1,6 +1,5 @@
 // The real module system of Node.js, and its rule for the format of a file.
 
-import type { LoadHook, ResolveHook } from 'node:module';
 import { dirname, extname, join } from 'node:path';
 import { runInThisContext } from 'node:vm';
 import { readJsonObjectIfAny } from '../../../foundation/atomic-files.ts';
@@ -9,7 +8,7 @@ interface CompilingModule {
   _compile(text: string, path: string, format: 'commonjs'): unknown;
 }
 
-/** The members that the types of Node.js 20 lack. Most are those that `require` itself uses. */
+/** The members that the types of Node.js lack. Most are those that `require` itself uses. */
 export interface NodeModule {
   readonly globalPaths: readonly string[];
   readonly _extensions: Record<string, (module: CompilingModule, path: string) => void>;
@@ -18,8 +17,6 @@ export interface NodeModule {
   _nodeModulePaths(directory: string): string[];
   _resolveFilename(name: string, parent: object, isMain: boolean, options?: object): string;
   _resolveLookupPaths(name: string, parent: object): unknown;
-  /** Since Node.js 22.15. */
-  registerHooks(hooks: { resolve: ResolveHook; load: LoadHook }): void;
 }
 
 export const realProcess: NodeJS.Process = runInThisContext('process');

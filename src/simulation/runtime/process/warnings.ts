@@ -83,10 +83,7 @@ function wrapDeprecated(
     if (!descriptor.configurable && which !== 'all') continue;
     const deprecation = {};
     for (const [part, original] of Object.entries(descriptor))
-      if (
-        typeof original === 'function' &&
-        /^(deprecated|_setSimultaneousAccepts)$/.test(original.name)
-      )
+      if (typeof original === 'function' && original.name === 'deprecated')
         wrapped[name] = Object.assign(descriptor, { [part]: withWarning(original, deprecation) });
   }
   return wrapped;

@@ -1,6 +1,7 @@
 // `node:sqlite` for guests. connection.ts has what it shares with better-sqlite3.
 
 import fs from 'node:fs';
+import type { DatabaseSync as Database, SQLInputValue } from 'node:sqlite';
 import { pathOf } from '../../files/node/arguments.ts';
 import { createScratchPath } from '../../files/scratch-files.ts';
 import { type Guest, outside } from '../../guest/guest.ts';
@@ -19,20 +20,7 @@ import {
 } from './connection.ts';
 import type { Driver } from './driver.ts';
 
-/** The types of Node.js 20 do not have this module. */
-interface Database {
-  readonly isOpen?: boolean;
-  readonly isTransaction?: boolean;
-  close(): void;
-  function(name: string, options: object, body: (...given: unknown[]) => unknown): void;
-  location?(): string | null;
-  prepare(sql: string): { get(...values: unknown[]): object; setReadBigInts(isOn: boolean): void };
-}
-
-interface Sqlite {
-  readonly DatabaseSync: { new (path: string): Database; readonly prototype: Database };
-  readonly StatementSync: { readonly prototype: object };
-}
+type Sqlite = typeof import('node:sqlite');
 
 export function replaceSqlite(exports: object): void {
   const { DatabaseSync, StatementSync } = exports as Sqlite;
@@ -52,31 +40,34 @@ export function replaceSqlite(exports: object): void {
       return location && (connectionOf(guest, driver, self).file?.path ?? location);
     },
   });
-  // The native `Symbol.dispose` of some versions closes the database without calling `close`.
-  const dispose = Reflect.get(prototype, Symbol.dispose);
-  if (dispose !== undefined)
-    Reflect.set(prototype, Symbol.dispose, function (this: Database) {
-      return isConnected(this) && this.isOpen ? this.close() : dispose.call(this);
-    });
+  // The native `Symbol.dispose` closes the database without calling `close`.
+  const dispose = prototype[Symbol.dispose];
+  prototype[Symbol.dispose] = function () {
+    return isConnected(this) && this.isOpen ? this.close() : dispose.call(this);
+  };
   replace(StatementSync.prototype, statementMethods(driver, 'sourceSQL'));
 }
 
 function createDriver(DatabaseSync: Sqlite['DatabaseSync']): Driver {
   return {
     open: (path) => new DatabaseSync(path),
-    close: (database: Database) => void (database.isOpen !== false && database.close()),
+    close: (database: Database) => void (database.isOpen && database.close()),
     value(database: Database, sql, values = []) {
       const statement = database.prepare(sql);
       statement.setReadBigInts(true);
-      return Object.values(statement.get(...values))[0];
+      return Object.values(statement.get(...(values as SQLInputValue[])) ?? {})[0];
     },
     define(database: Database, { name, arity, isDeterministic }, body) {
       const options = { deterministic: isDeterministic, varargs: arity === 'any' };
-      database.function(name, { ...options, useBigIntArguments: true }, body);
+      database.function(
+        name,
+        { ...options, useBigIntArguments: true },
+        body as () => SQLInputValue,
+      );
     },
     isOpenInMemory: (database: Database) =>
-      database.isOpen === true && outside(() => database.location?.()) === null,
-    isInTransaction: (database: Database) => database.isTransaction === true,
+      database.isOpen && outside(() => database.location()) === null,
+    isInTransaction: (database: Database) => database.isTransaction,
   };
 }
 

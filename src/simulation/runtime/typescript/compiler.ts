@@ -5,15 +5,7 @@
 // a native program that does not have the API of earlier versions.
 
 import { spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import {
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { TemporaryDirectory } from '../../../foundation/temporary-directory.ts';
@@ -58,13 +50,6 @@ export const compilerIn = remembered((directory: string): Compiler | undefined =
   return bin?.tsc ? { script: join(dirname(manifest), bin.tsc), version } : undefined;
 });
 
-let sharedFolder: string | undefined;
-
-/** Keeps all output in a folder, so that another thread of this process need not compile again. */
-export function shareOutputIn(folder: string): void {
-  sharedFolder = folder;
-}
-
 /** The outputs so far, by tsconfig. Each is the project, or a file outside it with all that it imports. */
 const outputs = new Map<string, Output[]>();
 
@@ -74,7 +59,7 @@ export function emit(path: string, project: Project, compiler: Compiler): Emitte
   outputs.set(project.path, known);
   const earlier = known.find(({ files }) => name in files)?.files[name];
   if (earlier !== undefined) return earlier;
-  const output = sharedOutput(project, compiler, project.includes(path) ? null : path);
+  const output = compile(project, compiler, project.includes(path) ? null : path);
   known.push(output);
   const emitted = output.files[name];
   if (emitted !== undefined) return emitted;
@@ -86,18 +71,6 @@ export function emit(path: string, project: Project, compiler: Compiler): Emitte
 
 function outputName(source: string): string {
   return source.replace(/tsx?$/, 'js');
-}
-
-function sharedOutput(project: Project, compiler: Compiler, outsider: string | null): Output {
-  if (sharedFolder === undefined) return compile(project, compiler, outsider);
-  const key = createHash('sha256').update(`${project.path}\0${outsider}`).digest('hex');
-  const file = join(sharedFolder, key);
-  if (!existsSync(file)) {
-    const draft = join(mkdtempSync(file), 'draft');
-    writeFileSync(draft, JSON.stringify(compile(project, compiler, outsider)));
-    renameSync(draft, file);
-  }
-  return JSON.parse(readFileSync(file, 'utf8'));
 }
 
 /** Compiles the project, or else `outsider`, a file that the project does not include. */

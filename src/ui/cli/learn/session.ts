@@ -203,7 +203,7 @@ export async function learnInBrowser(
       return next;
     };
     try {
-      for (let next = await take(first); next !== null; ) next = await take(await readLesson(next));
+      for (let next = await take(first); next !== null;) next = await take(await readLesson(next));
       return noOutput;
     } finally {
       await viewer?.close();

@@ -92,7 +92,7 @@ function printLogs(plan: TestPlan, run: Run): () => Promise<void> {
   }
   let isOver = false;
   const print = async (): Promise<void> => {
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       await pause(logEveryMs);
       isLast = isOver;
       await printLines(newLines(), 'text', process.stderr);

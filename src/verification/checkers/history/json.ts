@@ -2,12 +2,7 @@
 // equal if their canonical texts are equal.
 
 export type Json =
-  | null
-  | boolean
-  | number
-  | string
-  | readonly Json[]
-  | { readonly [name: string]: Json };
+  null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json };
 
 export type JsonMap = { readonly [name: string]: Json };
 

@@ -3,7 +3,6 @@
 // one, the smallest first. A violation is reduced to few operations before it is explained.
 
 import { firstWhere } from '../../../core/model/binary-search.ts';
-import { groupBy } from '../../../foundation/arrays.ts';
 import type { Conventions, Operation } from '../history/history.ts';
 import { canonical, type Json, show } from '../history/json.ts';
 import {
@@ -53,7 +52,7 @@ export function checkLinearizability(options: LinearizabilityOptions): CheckerRe
 export function byKey(
   operations: readonly Operation[],
 ): readonly (readonly [string | null, readonly Operation[]])[] {
-  const keys = groupBy(operations, ({ key }) => key);
+  const keys = Map.groupBy(operations, ({ key }) => key);
   return [...keys].sort(([, a], [, b]) => a.length - b.length);
 }
 
@@ -199,7 +198,7 @@ function minimalViolation(entries: readonly ModelEntry[], outer: ReductionOption
   let current = shortestPrefix(entries, options);
   for (let size = current.length; size >= 1; size = Math.floor(size / 2))
     current = withoutChunks(current, size, options);
-  for (let before = Infinity; current.length < before; ) {
+  for (let before = Infinity; current.length < before;) {
     before = current.length;
     current = withoutChunks(current, 1, options);
   }

@@ -2,8 +2,6 @@
 // several dimensions, which is NP-complete, so the search has a limit. It decides the transfers account by
 // account, and abandons a choice once the remaining transfers cannot make up the difference of an account.
 
-import { groupBy } from '../../../foundation/arrays.ts';
-
 export interface Move {
   readonly from: string;
   readonly to: string;
@@ -36,12 +34,12 @@ function splitIntoGroups(moves: readonly Move[]): readonly (readonly Move[])[] {
   };
   for (const { from, to } of moves)
     if (rootOf(from) !== rootOf(to)) parents.set(rootOf(from), rootOf(to));
-  return [...groupBy(moves, ({ from }) => rootOf(from)).values()];
+  return [...Map.groupBy(moves, ({ from }) => rootOf(from)).values()];
 }
 
 /** Puts the accounts with the fewest transfers first, because a wrong choice shows soonest there. */
 function sortByAccount(moves: readonly Move[]): readonly Move[] {
-  const counts = groupBy(
+  const counts = Map.groupBy(
     moves.flatMap(({ from, to }) => [from, to]),
     (name) => name,
   );

@@ -2,7 +2,6 @@
 // the terms of a register: a transaction that reads and writes a key becomes a cas of that key.
 
 import { firstWhere } from '../../../core/model/binary-search.ts';
-import { groupBy } from '../../../foundation/arrays.ts';
 import type { Expiry, Operation } from '../history/history.ts';
 import { canonical, isList, type Json } from '../history/json.ts';
 import { observedBy, writtenBy } from '../linearizability/register.ts';
@@ -20,7 +19,7 @@ export interface Access extends Operation {
 export function accessesByKey(
   operations: readonly Operation[],
 ): ReadonlyMap<string, readonly Access[]> {
-  return groupBy(operations.flatMap(accessesOf), ({ key }) => key);
+  return Map.groupBy(operations.flatMap(accessesOf), ({ key }) => key);
 }
 
 export function accessesOf(origin: Operation): readonly Access[] {

@@ -177,8 +177,7 @@ interface CycleSearch {
 }
 
 export type CycleFinding =
-  | { readonly kind: 'cycle'; readonly nodes: Cycle }
-  | { readonly kind: 'none' | 'gave-up' };
+  { readonly kind: 'cycle'; readonly nodes: Cycle } | { readonly kind: 'none' | 'gave-up' };
 
 interface Plan {
   readonly must: number;

@@ -1,6 +1,5 @@
 // Lists the races and faults for one target, from the calls that its requests cause without faults.
 
-import { groupBy } from '../../../foundation/arrays.ts';
 import type { Write } from '../../effects/changes.ts';
 import type { CallFault } from '../../faults/planned-fault.ts';
 import { isNamed, listWords } from '../../postgres/named-tables.ts';
@@ -160,7 +159,7 @@ export function selectCalls(
 ): readonly Call[] {
   const idle = calls.filter(({ phase }) => phase === 'idle').map(({ shape }) => shape);
   const routine = new Set([...survey.idle.shapes, ...idle]);
-  const anyway = groupBy(without.calls, ({ shape }) => shape);
+  const anyway = Map.groupBy(without.calls, ({ shape }) => shape);
   // A poll such as `SELECT run_jobs()` has one shape, but it writes only if it finds work.
   const unwritten = new Set(
     calls.filter(({ hasWritten }) => !hasWritten).map(({ shape }) => shape),
@@ -188,7 +187,7 @@ export function selectCalls(
     ]),
   );
   // Nor must the poll that finds work count as the middle of a loop of idle ones.
-  const loops = groupBy(caused, (call) => `${keys.get(call)} ${call.confirmation?.shape}`);
+  const loops = Map.groupBy(caused, (call) => `${keys.get(call)} ${call.confirmation?.shape}`);
   const kept = new Set(
     [...loops.values()].flatMap((loop) => [...loop.slice(0, loopStart), ...loop.slice(-1)]),
   );

@@ -2,7 +2,6 @@
 // and its checkout. Two requests are neighbors if one writes a table that the other uses, and the later one
 // needs nothing from the response to the earlier one. The survey shows the first, and a run the second.
 
-import { groupBy } from '../../../foundation/arrays.ts';
 import { netChanges, subjectOf } from '../../effects/changes.ts';
 import { isNamed } from '../../postgres/named-tables.ts';
 import type { Exclusions, Reason } from '../report/exclusions.ts';
@@ -48,7 +47,7 @@ export class Neighbors {
         .filter((pair) => listSharedTables(survey, pair).length > 0)
         .reverse();
       // In a loop, the nearest predecessor of each kind stands for the others.
-      return Array.from(groupBy(pairs, kindOf).values(), ([nearest]) => nearest as Pair);
+      return Array.from(Map.groupBy(pairs, kindOf).values(), ([nearest]) => nearest as Pair);
     });
   }
 

@@ -6,7 +6,6 @@
 //   neighbors (neighbors.ts)                         the same
 //   the webhooks that follow a request               the first is held until the others have arrived
 
-import { groupBy } from '../../../foundation/arrays.ts';
 import { matchesAny } from '../runs/http-exchange.ts';
 import type { Attempt, PathRequest } from '../runs/observations.ts';
 import { experimentTuning } from '../tuning.ts';
@@ -32,7 +31,7 @@ interface Refusal {
 
 /** Each request, and after those that the path sends at once, their race. */
 export function listTargets(survey: Survey): readonly Target[] {
-  const batches = groupBy(survey.requests, ({ batch }) => String(batch));
+  const batches = Map.groupBy(survey.requests, ({ batch }) => String(batch));
   return survey.requests.flatMap((request) => {
     const batch = (batches.get(String(request.batch)) ?? []).filter((each) =>
       mayDisturb(survey, each),
@@ -152,7 +151,7 @@ function listRefusals(requests: readonly PathRequest[]): readonly Refusal[] {
     return { refused, successes } as Refusal;
   });
   // A loop of requests that are refused for one reason needs only one race.
-  const reasons = groupBy(refusals, ({ refused: { name, outcome }, successes }) =>
+  const reasons = Map.groupBy(refusals, ({ refused: { name, outcome }, successes }) =>
     [successes[0].id, name, outcome?.status, outcome?.excerpt.replaceAll(/\d+/g, '')].join(),
   );
   return [...reasons.values()].flatMap((equal) => equal.slice(0, 1));

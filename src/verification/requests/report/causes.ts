@@ -5,7 +5,6 @@
 //
 // An id accepts a run only if it lists that run's request, kind and places.
 
-import { groupBy } from '../../../foundation/arrays.ts';
 import { expectAmong, wrongArgument } from '../../../foundation/input/arguments.ts';
 import { placeOf } from '../../effects/changes.ts';
 import { differencesIn, type MaskedChange } from '../../effects/reference.ts';
@@ -46,7 +45,7 @@ const unreported: Partial<Record<Kind, Kind>> = { 'half-done': 'lost', leftover:
 /** The causes are in the order of their first findings. Their ids do not depend on that order. */
 export function groupByCause(findings: readonly Finding[]): readonly Cause[] {
   let causes: Group[][] = [];
-  for (const group of [...groupBy(findings, requestOf).values()].flatMap(groupByTables)) {
+  for (const group of [...Map.groupBy(findings, requestOf).values()].flatMap(groupByTables)) {
     const related = causes.filter((groups) => groups.some((each) => haveOneCause(each, group)));
     causes = [...causes.filter((each) => !related.includes(each)), [...related.flat(), group]];
   }

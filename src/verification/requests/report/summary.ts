@@ -1,6 +1,5 @@
 // The summary of a search of `requests`: a line for each request, and what was not compared.
 
-import { groupBy } from '../../../foundation/arrays.ts';
 import { count } from '../../../foundation/phrases.ts';
 import { wrapWords } from '../../../foundation/wrapping.ts';
 import type { RequestSearch } from '../requests.ts';
@@ -15,7 +14,7 @@ export function formatSummary(search: RequestSearch): readonly string[] {
   const { rows, notCompared } = search;
   const width = Math.min(nameLengthMax, Math.max(...rows.map(({ request }) => request.length)));
   // A path that polls or loops has many equal rows.
-  const table = [...groupBy(rows, (row) => JSON.stringify(row)).values()].flatMap((equal) => {
+  const table = [...Map.groupBy(rows, (row) => JSON.stringify(row)).values()].flatMap((equal) => {
     const [row] = equal as [RequestResult];
     const times = equal.length > 1 ? ` (${equal.length} times)` : '';
     return [
@@ -23,8 +22,8 @@ export function formatSummary(search: RequestSearch): readonly string[] {
       ...row.notes.flatMap((note) => wrap(`      ${note}`, '        ')),
     ];
   });
-  const uncompared = [...groupBy(notCompared, ({ reason }) => reason)].flatMap(([reason, all]) =>
-    wrap(`  ${reason}: ${joinPlaces(all.map(({ name }) => name))}`, '    '),
+  const uncompared = [...Map.groupBy(notCompared, ({ reason }) => reason)].flatMap(
+    ([reason, all]) => wrap(`  ${reason}: ${joinPlaces(all.map(({ name }) => name))}`, '    '),
   );
   const rest = formatRest(search);
   const accepted = formatAccepted(search, rest.length === 0);
@@ -60,7 +59,7 @@ function formatAccepted(
   const known = accepted.filter(
     (each) => each.count > 0 || !failing.some((name) => each.id.includes(name)),
   );
-  const groups = groupBy(known, (each) => (each.count > 0 ? 'Accepted:' : unused));
+  const groups = Map.groupBy(known, (each) => (each.count > 0 ? 'Accepted:' : unused));
   return [...groups].flatMap(([heading, all]) => [heading, ...all.map(({ id }) => `  ${id}`)]);
 }
 
@@ -91,7 +90,7 @@ function formatTried(
 
 /** Names each table once, as in `orders.{id, created_at}`. */
 function joinPlaces(names: readonly string[]): string {
-  const tables = groupBy(names, (name) => name.replace(/(?<=^[^\s/]+\.)[^\s./:]+$/, ''));
+  const tables = Map.groupBy(names, (name) => name.replace(/(?<=^[^\s/]+\.)[^\s./:]+$/, ''));
   const parts = Array.from(tables, ([table, all]) =>
     all.length === 1
       ? all[0]

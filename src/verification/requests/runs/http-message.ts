@@ -4,7 +4,6 @@ import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { MIMEType } from 'node:util';
 import zlib from 'node:zlib';
-import { groupBy } from '../../../foundation/arrays.ts';
 import { ifPossible } from '../../../foundation/if-possible.ts';
 import { limits } from '../tuning.ts';
 
@@ -37,15 +36,15 @@ export interface Content {
 }
 
 type Encoded = Pick<HttpMessage, 'headers' | 'body'>;
-type Decompress = (bytes: Buffer, options: zlib.ZlibOptions) => Buffer;
+type Decompress = (bytes: Buffer, options: { maxOutputLength: number }) => Buffer;
 
-/** Some clients send `deflate` without the header of zlib. Node.js 20 lacks zstd. */
+/** Some clients send `deflate` without the header of zlib. */
 const decompressors = new Map<string, readonly Decompress[]>([
   ['gzip', [zlib.unzipSync]],
   ['x-gzip', [zlib.unzipSync]],
   ['deflate', [zlib.unzipSync, zlib.inflateRawSync]],
   ['br', [zlib.brotliDecompressSync]],
-  ['zstd', [Reflect.get(zlib, 'zstdDecompressSync')]],
+  ['zstd', [zlib.zstdDecompressSync]],
 ]);
 
 /** Returns the body without its `Content-Encoding`. Bytes that cannot be decompressed stay as they are. */
@@ -78,7 +77,7 @@ export function collectFields<Value>(
 ): Record<string, Value | Value[]> {
   return Object.fromEntries(
     Array.from(
-      groupBy(fields, ([name]) => name),
+      Map.groupBy(fields, ([name]) => name),
       ([name, all]) => {
         const values = all.map(([, value]) => value);
         return [name, values.length === 1 ? (values[0] as Value) : values];

@@ -219,7 +219,7 @@ export class Group {
 
   /** Runs the named members, or all of them, until they have no more output. */
   stabilize(names: readonly string[]): void {
-    for (let busy = true; busy; ) {
+    for (let busy = true; busy;) {
       busy = false;
       const work = (isDue: (member: ScriptedMember) => boolean, act: (name: NodeId) => void) => {
         for (const name of names) {

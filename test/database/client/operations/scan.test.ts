@@ -1,6 +1,6 @@
 // The merged scan of all partitions has the same result as sorting all keys.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { ScanEntry } from '../../../../src/core/model/operation.ts';
 import {
@@ -41,7 +41,7 @@ async function keysOf(entries: AsyncIterable<ScanEntry>): Promise<string[]> {
 
 test('a scan returns every key once, in order, up to the limit', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.uniqueArray(fc.string({ minLength: 1, unit: 'binary' }), { maxLength: 60 }),
       fc.integer({ min: 1, max: 9 }),
       fc.integer({ min: 1, max: 4 }),

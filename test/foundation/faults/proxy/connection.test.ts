@@ -1,6 +1,6 @@
 // What each stream fault does to a connection, and that no combination of them leaves a gap.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import type { StreamRule } from '../../../../src/foundation/faults/proxy/stream.ts';
 import { openConnection } from './test-connection.ts';
@@ -189,13 +189,13 @@ const breakingRule: fc.Arbitrary<StreamRule> = fc.oneof(
 );
 
 /** Plays random steps, ends all faults, and returns what each side has sent. */
-function forAllRuns(
+async function forAllRuns(
   rule: fc.Arbitrary<StreamRule>,
   check: (
     run: ReturnType<typeof openConnection>,
     sent: Record<'requests' | 'responses', string>,
   ) => void,
-): void {
+): Promise<void> {
   const direction = fc.constantFrom('requests', 'responses');
   const rules = fc.array(rule, { maxLength: 2 });
   const step = fc.oneof(
@@ -225,18 +225,18 @@ function forAllRuns(
     run.clock.advance();
     check(run, sent);
   });
-  fc.assert(property, { seed: 40, numRuns: 300 });
+  await fc.assert(property, { seed: 40, numRuns: 300 });
 }
 
-test('faults that only delay lose nothing', () => {
-  forAllRuns(delayingRule, ({ client, server }, sent) => {
+test('faults that only delay lose nothing', async () => {
+  await forAllRuns(delayingRule, ({ client, server }, sent) => {
     expect({ requests: server.received, responses: client.received }).toEqual(sent);
     expect([client.state, server.state]).toEqual(['open', 'open']);
   });
 });
 
-test('under any faults each side receives a prefix, and a sender whose bytes were lost is told', () => {
-  forAllRuns(
+test('under any faults each side receives a prefix, and a sender whose bytes were lost is told', async () => {
+  await forAllRuns(
     fc.oneof({ weight: 3, arbitrary: delayingRule }, breakingRule),
     ({ client, server }, sent) => {
       for (const [text, sender, receiver] of [

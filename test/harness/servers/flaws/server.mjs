@@ -101,7 +101,7 @@ createServer(async (request, response) => {
   }
 }).listen(DSYS_PORT, '127.0.0.1');
 
-for (let hasJoined = false; !isLeader; ) {
+for (let hasJoined = false; !isLeader;) {
   await new Promise((resolve) => setTimeout(resolve, flaw === 'late' ? 3000 : 50));
   const first = log.length;
   const entries = await ask(['log', first], 500).catch(() => null);

@@ -1,7 +1,7 @@
 // Replay files: what is written is read back; whatever is wrong is refused, with the field, what
 // was expected and what was found.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DsysError } from '../../../../src/foundation/errors.ts';
 import {
@@ -22,8 +22,8 @@ const file: PlanFile = {
 };
 
 describe('a replay file', () => {
-  it('is read as it was written', () => {
-    fc.assert(
+  it('is read as it was written', async () => {
+    await fc.assert(
       fc.property(
         fc.string({ minLength: 1, maxLength: 20 }),
         fc.constantFrom(undefined, 3, 4, 5, 7),
@@ -162,9 +162,9 @@ describe('an invalid file', () => {
     expect(complaint('null')).toContain('expected an object, found null');
   });
 
-  it('with a random change is read or refused', () => {
+  it('with a random change is read or refused', async () => {
     const text = formatPlanFile({ ...file, plan: { ...file.plan, operations: [], faults: [] } });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat({ max: text.length - 1 }), fc.string({ maxLength: 3 }), (place, junk) => {
         const damaged = text.slice(0, place) + junk + text.slice(place + 1);
         try {
@@ -177,8 +177,8 @@ describe('an invalid file', () => {
     );
   });
 
-  it('of any content is refused', () => {
-    fc.assert(
+  it('of any content is refused', async () => {
+    await fc.assert(
       fc.property(fc.json(), (text) => {
         expect(complaint(text)).toContain('f.json');
       }),

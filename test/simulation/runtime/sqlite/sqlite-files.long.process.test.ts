@@ -1,10 +1,9 @@
-// Database files of `node:sqlite`, which Node.js 20 does not have. bench/correctness/packages tests better-sqlite3.
+// Database files of `node:sqlite`. bench/correctness/packages tests better-sqlite3.
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
-import { isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { packageRoot } from '../../../../src/foundation/package.ts';
@@ -44,7 +43,7 @@ function bank(transfer: readonly string[]) {
 const take = 'update accounts set balance = balance - 10 where id = 1';
 const give = 'update accounts set balance = balance + 10 where id = 2';
 
-describe.runIf(isBuiltin('node:sqlite'))('a database file', () => {
+describe('a database file', () => {
   test.each([
     [
       'is created, copied and removed',

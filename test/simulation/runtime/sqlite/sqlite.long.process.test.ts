@@ -1,7 +1,6 @@
-// `node:sqlite`, which Node.js 20 does not have.
+// `node:sqlite` in the simulator.
 
 import { readdirSync } from 'node:fs';
-import { isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { simulate } from '../../../../src/simulation/programs/simulate.ts';
@@ -14,9 +13,7 @@ function open(path: string) {
   return new (Object(process.getBuiltinModule('node:sqlite')).DatabaseSync)(path);
 }
 
-const hasTagStore = isBuiltin('node:sqlite') && 'createTagStore' in open(':memory:');
-
-describe.runIf(isBuiltin('node:sqlite'))('node:sqlite', () => {
+describe('node:sqlite', () => {
   test('a database in memory works as in Node.js', () =>
     expectSameAsNode({
       'main.js': `${opening}
@@ -48,7 +45,7 @@ describe.runIf(isBuiltin('node:sqlite'))('node:sqlite', () => {
       require('fs').copyFileSync(file, file + '.old')`,
     `db.exec("select 1; /* a */ ATTACH '" + file + "' as b")`,
     `db.prepare('vacuum main into ?').run(file)`,
-    ...(hasTagStore ? ['db.createTagStore().run`vacuum into $' + '{file}`'] : []),
+    'db.createTagStore().run`vacuum into $' + '{file}`',
     'sqlite.backup(db, file)',
     'db.loadExtension(file)',
     `print("select load_extension('a')")`,

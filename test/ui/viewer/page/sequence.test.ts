@@ -1,6 +1,6 @@
 // The sequence diagram, the bars of a violation and the topologies, without a browser.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { neighborsOf } from '../../../../src/harness/maelstrom/workloads.ts';
 import { placeIntervals } from '../../../../src/ui/viewer/page/layout/intervals.ts';
@@ -67,7 +67,7 @@ describe('a failed run', () => {
   });
 });
 
-it('two bars share a column exactly if their operations overlap, and then never a row', () => {
+it('two bars share a column exactly if their operations overlap, and then never a row', async () => {
   const interval = fc
     .tuple(fc.constantFrom('a', 'b'), fc.nat(8), fc.constantFrom(0, 1, 3, Number.POSITIVE_INFINITY))
     .map(([who, start, length]) => ({ who, start, end: start + length }));
@@ -82,7 +82,7 @@ it('two bars share a column exactly if their operations overlap, and then never 
       }
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 100 });
+  await fc.assert(property, { seed: 1, numRuns: 100 });
 });
 
 describe('topologies', () => {

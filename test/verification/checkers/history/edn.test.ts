@@ -1,7 +1,7 @@
 // Tests the parser with the parts of the EDN specification (github.com/edn-format/edn) that
 // histories use.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseEdn } from '../../../../src/verification/checkers/history/file-rows.ts';
 import type { Json } from '../../../../src/verification/checkers/history/json.ts';
@@ -59,9 +59,9 @@ describe('EDN', () => {
     expect(values(`${'['.repeat(deep)}${']'.repeat(deep)}`)).toMatchObject({ line: 1, expected });
   });
 
-  it('reads the same value from EDN as from JSON', () => {
-    const value = fc.jsonValue({ maxDepth: 3, noUnicodeString: true });
-    fc.assert(
+  it('reads the same value from EDN as from JSON', async () => {
+    const value = fc.jsonValue({ maxDepth: 3, stringUnit: 'grapheme-ascii' });
+    await fc.assert(
       fc.property(value, (json) => {
         const text = ednOf(json as Json);
         const plainZeros = JSON.stringify(json);

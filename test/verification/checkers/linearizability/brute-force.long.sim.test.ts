@@ -1,7 +1,7 @@
 // Compares the linearizability checker with an exhaustive one on thousands of small random
 // histories. The values include null, as in histories of keys that do not exist yet.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Operation, Outcome } from '../../../../src/verification/checkers/history/history.ts';
 import type { Json } from '../../../../src/verification/checkers/history/json.ts';
@@ -106,9 +106,9 @@ const words = (draw: OperationContext): Json =>
     : (['a', 'b', 'ab'][draw.value] ?? 'a');
 
 describe('the linearizability checker and the exhaustive one', () => {
-  it('agree on registers with read, write, cas and delete', () => {
+  it('agree on registers with read, write, cas and delete', async () => {
     let invalid = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(draws(['read', 'read', 'write', 'write', 'cas', 'delete']), (list) => {
         const operations = operationsOf(list, numbers);
         const expected = isLinearizableByBruteForce(operations, null) ? 'valid' : 'invalid';
@@ -121,9 +121,9 @@ describe('the linearizability checker and the exhaustive one', () => {
     expect(invalid).toBeLessThan((runs * 4) / 5 + runs / 10);
   });
 
-  it('agree on registers with append', () => {
+  it('agree on registers with append', async () => {
     let invalid = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(draws(['read', 'append', 'append', 'write', 'cas', 'delete']), (list) => {
         const operations = operationsOf(list, words);
         const expected = isLinearizableByBruteForce(operations, null) ? 'valid' : 'invalid';
@@ -135,9 +135,9 @@ describe('the linearizability checker and the exhaustive one', () => {
     expect(invalid).toBeGreaterThan(runs / 10);
   });
 
-  it('agree on a lock', () => {
+  it('agree on a lock', async () => {
     let invalid = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(draws(['acquire', 'release']), (list) => {
         const operations = operationsOf(list, () => null);
         const isRight = isLinearizableByBruteForce(operations, false, executeOnMutex);
@@ -150,9 +150,9 @@ describe('the linearizability checker and the exhaustive one', () => {
     expect(invalid).toBeLessThan((runs * 9) / 10);
   });
 
-  it.each([null, 1])('agree on several registers with initial value %s', (initial) => {
+  it.each([null, 1])('agree on several registers with initial value %s', async (initial) => {
     let invalid = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(draws(['txn']), (list) => {
         const operations = operationsOf(list, numbers);
         const execute = executeOnMultiRegister(initial);
@@ -167,8 +167,8 @@ describe('the linearizability checker and the exhaustive one', () => {
     expect(invalid).toBeLessThan((runs * 9) / 10);
   });
 
-  it('agree that a witness alone is a violation and part of the history', () => {
-    fc.assert(
+  it('agree that a witness alone is a violation and part of the history', async () => {
+    await fc.assert(
       fc.property(draws(['read', 'read', 'write', 'cas']), (list) => {
         const operations = operationsOf(list, numbers);
         const { verdict, witness = [] } = check(operations);

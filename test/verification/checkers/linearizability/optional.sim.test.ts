@@ -2,7 +2,7 @@
 // effect between call and return, or never. Witnesses depend on them: a witness must be a
 // contradiction whatever the other operations did.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Operation, Outcome } from '../../../../src/verification/checkers/history/history.ts';
 import {
@@ -91,9 +91,9 @@ function isPossible(left: readonly ModelEntry[], value: Json): boolean {
 }
 
 describe('the search with optional operations', () => {
-  it('agrees with the exhaustive search', () => {
+  it('agrees with the exhaustive search', async () => {
     const seen = { linearizable: 0, violation: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(draws, (list) => {
         const entries = entriesOf(list);
         const { kind } = findLinearization(register.problemOf(entries, null), stepBudget(10_000));

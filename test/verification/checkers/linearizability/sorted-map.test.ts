@@ -1,14 +1,14 @@
 // Compares the sorted map with a plain one that is sorted for each response.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SortedMap } from '../../../../src/verification/checkers/linearizability/etcd-store.ts';
 
 const key = fc.integer({ min: 0, max: 300 }).map(String);
 const change = fc.record({ key, value: fc.option(fc.nat(), { nil: null }) });
 
-it('has the same entries as a plain map, and old versions keep theirs', () => {
-  fc.assert(
+it('has the same entries as a plain map, and old versions keep theirs', async () => {
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 400 }), key, key, (changes, start, end) => {
       const plain = new Map<string, number>();
       let map = new SortedMap<number>();

@@ -1,6 +1,6 @@
 // The search for the transfers with an unknown outcome that explain the final balances of a bank.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   findUnexplainedGroup,
@@ -25,7 +25,7 @@ function differencesAfter(applied: readonly Move[]) {
   return differences;
 }
 
-test('agrees with trying every subset, if transfers take effect up to twice', () => {
+test('agrees with trying every subset, if transfers take effect up to twice', async () => {
   const answers = new Set();
   const history = fc.array(fc.tuple(moves, fc.nat(2)), { maxLength: 8 });
   const agrees = fc.property(history, (pairs) => {
@@ -39,7 +39,7 @@ test('agrees with trying every subset, if transfers take effect up to twice', ()
     answers.add(exists);
     expect(findUnexplainedGroup(open, wanted) === undefined).toBe(exists);
   });
-  fc.assert(agrees, { seed: 1, numRuns: 500 });
+  await fc.assert(agrees, { seed: 1, numRuns: 500 });
   expect(answers.size).toBe(2);
 });
 

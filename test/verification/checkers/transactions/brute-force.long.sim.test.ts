@@ -2,7 +2,7 @@
 // The histories come from a store without isolation, some of whose reads are stale. A final read of
 // all keys makes the order of all versions known, so the checker must find every anomaly.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Operation } from '../../../../src/verification/checkers/history/history.ts';
 import { stepBudget } from '../../../../src/verification/checkers/result.ts';
@@ -38,12 +38,12 @@ interface Comparison {
 }
 
 /** Counts the verdicts. */
-function compare(
+async function compare(
   comparison: Comparison,
   source: fc.Arbitrary<OperationContext>,
-): Record<string, number> {
+): Promise<Record<string, number>> {
   const seen: Record<string, number> = { valid: 0, invalid: 0, unknown: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(source, (draw) => {
       const operations = play(draw, comparison.word);
       const verdict = verdictOf(operations, comparison.level, comparison.word);
@@ -71,29 +71,29 @@ const levels: readonly (readonly [
 
 describe('the transaction checker and the exhaustive one', () => {
   for (const [level, twin, strict, runs] of levels) {
-    it(`agree on ${level} of lists`, () => {
+    it(`agree on ${level} of lists`, async () => {
       const comparison = { level, word: 'append', twin, strict, runs, isComplete: true } as const;
-      const seen = compare(comparison, draws({ blindWrites: true, endsWithReads: true }));
+      const seen = await compare(comparison, draws({ blindWrites: true, endsWithReads: true }));
       expect(seen.invalid).toBeGreaterThan(runs / 10);
       expect(seen.valid).toBeGreaterThan(runs / 10);
     });
 
-    it(`agree on ${level} of lists without a final read, except for anomalies that cannot be known`, () => {
+    it(`agree on ${level} of lists without a final read, except for anomalies that cannot be known`, async () => {
       const comparison = { level, word: 'append', twin, strict, runs, isComplete: false } as const;
-      const seen = compare(comparison, draws({ blindWrites: true, endsWithReads: false }));
+      const seen = await compare(comparison, draws({ blindWrites: true, endsWithReads: false }));
       expect(seen.invalid).toBeGreaterThan(runs / 20);
     });
 
-    it(`agree on ${level} of registers that are read before they are written`, () => {
+    it(`agree on ${level} of registers that are read before they are written`, async () => {
       const comparison = { level, word: 'w', twin, strict, runs, isComplete: true } as const;
-      const seen = compare(comparison, draws({ blindWrites: false, endsWithReads: true }));
+      const seen = await compare(comparison, draws({ blindWrites: false, endsWithReads: true }));
       expect(seen.invalid).toBeGreaterThan(runs / 10);
       expect(seen.valid).toBeGreaterThan(runs / 20);
     });
 
-    it(`agree on ${level} of registers as far as the order of versions is known`, () => {
+    it(`agree on ${level} of registers as far as the order of versions is known`, async () => {
       const comparison = { level, word: 'w', twin, strict, runs, isComplete: false } as const;
-      const seen = compare(comparison, draws({ blindWrites: true, endsWithReads: false }));
+      const seen = await compare(comparison, draws({ blindWrites: true, endsWithReads: false }));
       expect(seen.invalid).toBeGreaterThan(runs / 20);
     });
   }

@@ -2,7 +2,7 @@
 // is visible immediately. Some transactions fail before or after their steps, some have an unknown
 // outcome, and some reads are stale.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Operation, Outcome } from '../../../../src/verification/checkers/history/history.ts';
 import type { Json } from '../../../../src/verification/checkers/history/json.ts';
 import type { WriteWord } from '../../../../src/verification/checkers/transactions/steps.ts';

@@ -88,7 +88,7 @@ function startSession(
     close: () => guest.after(0, () => socket.destroySoon()),
   });
   const onGone = (): void => sessions.onClientGone(session);
-  socket.on('data', (bytes) => sessions.onInput(session, bytes));
+  socket.on('data', (bytes: Buffer) => sessions.onInput(session, bytes));
   socket.on('end', onGone).on('close', onGone);
 }
 

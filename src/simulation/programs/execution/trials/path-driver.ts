@@ -1,7 +1,6 @@
 // Stands between a happy path and its servers in one run. It passes each request on after a pause, in which
 // the work of the previous one can end. At the request of the plan's trial, it runs that trial instead.
 
-import { groupBy } from '../../../../foundation/arrays.ts';
 import { timeOf } from '../../../../foundation/units.ts';
 import { netChanges, subjectOf } from '../../../../verification/effects/changes.ts';
 import { listWords } from '../../../../verification/postgres/named-tables.ts';
@@ -267,7 +266,7 @@ export class PathDriver {
       await run.scheduler.sleep(1);
     callLog.phase = null;
     const { writes, exclusions } = await readEffects(this.#context, String(batch[0]?.name));
-    const kinds = groupBy(writes, (write) => netChanges([write]).map(subjectOf).join());
+    const kinds = Map.groupBy(writes, (write) => netChanges([write]).map(subjectOf).join());
     const examples = Array.from(kinds.values(), ([first]) => first as TimedWrite);
     const words = listWords(callLog.statements);
     callLog.statements.clear();

@@ -2,7 +2,6 @@
 // replica. The columns are radio buttons, so that the arrow keys move through them.
 
 import type { RingMember } from '../../../../core/placement/ring.ts';
-import { groupBy } from '../../../../foundation/arrays.ts';
 import { count } from '../../../../foundation/phrases.ts';
 import { copysetsOf, dependsOn } from '../../../../timeline/placement.ts';
 import type { PartitionEvent } from '../../../../timeline/status-events.ts';
@@ -110,7 +109,7 @@ function Legend({ partitions, selected }: GridProps) {
 function RowHeaders({ members, selected, clusterState, onSelect }: GridProps) {
   return (
     <div class="holders">
-      {[...groupBy(members, ({ zone }) => zone)].flatMap(([zone, nodes]) => [
+      {[...Map.groupBy(members, ({ zone }) => zone)].flatMap(([zone, nodes]) => [
         <span
           key={`zone ${zone}`}
           title={visible(zone)}

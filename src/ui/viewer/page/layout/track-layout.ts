@@ -4,7 +4,6 @@
 
 import { firstWhere } from '../../../../core/model/binary-search.ts';
 import { byNumber } from '../../../../core/model/ids.ts';
-import { groupBy } from '../../../../foundation/arrays.ts';
 import type { Row } from '../../../../timeline/diagram.ts';
 import type { Transaction, Transactions } from '../state/transactions.ts';
 
@@ -71,7 +70,7 @@ function rowsBefore(rows: readonly Row[], t: number): number {
 /** Spreads the times between two rows evenly over the distance between the middles of these rows. */
 function positionsOf(rows: readonly Row[], times: readonly number[]): ReadonlyMap<number, number> {
   const sorted = [...new Set(times)].sort((a, b) => a - b);
-  const gaps = groupBy(sorted, (t) => rowsBefore(rows, t));
+  const gaps = Map.groupBy(sorted, (t) => rowsBefore(rows, t));
   const positions = new Map<number, number>();
   for (const [gap, inGap] of gaps) {
     const top = Math.max(0, gap - 0.5);

@@ -50,7 +50,7 @@ export class Rates {
     const rate = isRate ? event : rateOf(event);
     this.isEmpty &&= rate.done + rate.failed === 0;
     // The nodes' periods begin at different times, so split each one across the intervals that it overlaps.
-    for (let from = rate.t - rate.ms; from < rate.t; ) {
+    for (let from = rate.t - rate.ms; from < rate.t;) {
       const interval = this.#at(from);
       const to = Math.min(rate.t, (Math.floor(from / this.#ms) + 1) * this.#ms);
       addShare(interval, rate, (to - from) / rate.ms);

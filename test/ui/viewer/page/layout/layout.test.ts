@@ -1,6 +1,6 @@
 // The places of the nodes in the picture of the cluster. test/browser/layout.test.ts measures their text.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { layoutOf, type Scene } from '../../../../../src/ui/viewer/page/layout/layout.ts';
 
@@ -20,10 +20,10 @@ it('keeps nodes together that reach each other in one direction, or through anot
   expect(sidesWith('ab', 'ba')).toEqual(['abc']);
 });
 
-it('keeps every node inside its side and apart from the others, in a picture of any size', () => {
+it('keeps every node inside its side and apart from the others, in a picture of any size', async () => {
   const sizes = fc.record({ width: fc.nat(2000), height: fc.nat(1000) });
   const splits = fc.array(fc.nat(3), { maxLength: 40, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, splits, (size, split) => {
       const nodes = split.map((side, at) => `${side}-${at}`);
       const cuts = nodes.flatMap((a) =>
