@@ -1,7 +1,7 @@
 // `dsys ui [RUN]`: shows the cluster, or a recorded run, as a page in the browser.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { hasCluster } from '../src/foundation/home/home.ts';
+import { openCluster, rereadCluster } from '../src/cluster/cluster.ts';
+import { clusterNames, hasCluster } from '../src/foundation/home/home.ts';
 import { partsOfCluster } from '../src/harness/explain/failure-reports.ts';
 import type { TimelineEvent } from '../src/timeline/event.ts';
 import {
@@ -80,12 +80,18 @@ async function serveCluster(
   const { ReplicaSampler } = await import('../src/timeline/replica-sampler.ts');
   const { readKeys } = await import('../src/cluster/status/stored-keys.ts');
   const sampler = new ReplicaSampler();
-  const gateway = new Gateway(cluster.paths.name, createCommand);
+  const { name } = cluster.paths;
+  const gateway = new Gateway(name, createCommand);
   const source: ViewerSource = {
-    events: (signal) => followTimeline(cluster, signal, { sampler }),
+    events: (signal) => followTimeline(cluster, signal, { sampler, marksGaps: true }),
     select: (key) => sampler.select(key),
     keys: (query) => readKeys(cluster, query),
-    run: (line) => gateway.run(line),
+    run: (line) => {
+      // The gateway finds the cluster by its name, which may belong to a new cluster by now.
+      rereadCluster(cluster);
+      return gateway.run(line);
+    },
+    nameFlag: () => (flags.name !== undefined || clusterNames().length > 1 ? name : null),
   };
   return serveViewer(source, flags, output).finally(() => gateway.close());
 }

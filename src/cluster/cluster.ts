@@ -5,7 +5,7 @@ import { byNumber } from '../core/model/ids.ts';
 import type { Db } from '../database/client/api.ts';
 import { type ClusterKind, expectCapability } from '../database/client/capabilities.ts';
 import { writeFileDurably } from '../foundation/atomic-files.ts';
-import { DsysError } from '../foundation/errors.ts';
+import { advice, DsysError, dsys } from '../foundation/errors.ts';
 import {
   type ClusterPaths,
   clusterNames,
@@ -88,6 +88,19 @@ export function readCluster(paths: ClusterPaths): Cluster {
   const names = file.members.map((member) => member.node as string);
   // Keep a user's servers in the order of their services, and sort other nodes by number.
   return { paths, file, nodes: file.servers ? names : names.sort(byNumber) };
+}
+
+/**
+ * Reads the cluster again. Throws `cluster-not-found` if it was removed, even if a new one has its name.
+ */
+export function rereadCluster({ paths, file }: Cluster): Cluster {
+  const current = readCluster(paths);
+  if (current.file.clusterId === file.clusterId) return current;
+  throw new DsysError({
+    code: 'cluster-not-found',
+    message: `cluster ${paths.name} was removed, and a new cluster has its name`,
+    hint: advice`to see the new one, run ${dsys`ui --name ${paths.name}`}`,
+  });
 }
 
 /** Changes cluster.json under a lock; returns the updated cluster. */

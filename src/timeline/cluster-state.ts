@@ -112,7 +112,7 @@ export class ClusterState {
 
   apply(event: TimelineEvent): void {
     this.t = event.t;
-    if (event.kind === 'condition' || event.kind === 'fault') this.health = null;
+    if (outdatesHealth(event)) this.health = null;
     switch (event.kind) {
       case 'health':
         this.health = event;
@@ -221,6 +221,8 @@ export class ClusterState {
 
   #onCondition({ node: name, condition }: ConditionEvent): void {
     const node = this.#nodeOf(name);
+    // The last reports of a node can be later than its end, and must not outlast its restart.
+    if (ended.includes(node.condition)) node.beliefs.clear();
     node.condition = condition;
     if (condition === 'removed') {
       this.nodes.delete(name);
@@ -255,6 +257,10 @@ export class ClusterState {
     this.nodes.set(name, node);
     return node;
   }
+}
+
+export function outdatesHealth({ kind }: TimelineEvent): boolean {
+  return kind === 'condition' || kind === 'fault';
 }
 
 function saysTheSame(known: TimelineEvent | null | undefined, event: TimelineEvent): boolean {

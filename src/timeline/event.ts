@@ -80,6 +80,20 @@ export interface GatewayEvent extends Moment {
   readonly condition: NodeCondition;
 }
 
+/**
+ * Starts or ends a time in which nobody asked the nodes for their status. The events of that time did happen,
+ * but others are missing, so they do not add up to the state of the cluster.
+ */
+interface GapEvent extends Moment {
+  readonly kind: 'gap';
+  readonly phase: 'start' | 'end';
+}
+
+/** The cluster was deleted, or replaced by another one with the same name. */
+interface RemovalEvent extends Moment {
+  readonly kind: 'removal';
+}
+
 /** A scenario or lesson shows a piece of text. */
 export interface PassageEvent extends Moment {
   readonly kind: 'passage';
@@ -138,6 +152,8 @@ export type TimelineEvent =
   | TimelineHeader
   | ConditionEvent
   | GatewayEvent
+  | GapEvent
+  | RemovalEvent
   | StatusEvent
   | NodeRecord
   | FaultEvent
@@ -150,6 +166,8 @@ const kinds: Readonly<Record<TimelineEvent['kind'], true>> = {
   opening: true,
   condition: true,
   gateway: true,
+  gap: true,
+  removal: true,
   health: true,
   member: true,
   partition: true,

@@ -117,6 +117,8 @@ function toStatement(event: TimelineEvent, before: ClusterState): Statement | nu
       return describeFaultEvent(event);
     case 'gateway':
       return single(gatewayText(event));
+    case 'removal':
+      return single('The cluster was removed');
     case 'note':
       return single(event.node === null ? event.text : `${event.node} ${event.text}`);
     case 'passage':

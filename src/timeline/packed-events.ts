@@ -119,6 +119,18 @@ function rounded(value: unknown): unknown {
   return typeof value === 'number' ? micros(value) / 1000 : value;
 }
 
+/** The response to a page's request for events. */
+export interface EventUpdate {
+  /** True if the page must forget the events that it has. */
+  readonly isRestart: boolean;
+  /** Packed events. */
+  readonly chunks: readonly string[];
+  /** The number of the last chunk, after which the next request continues. */
+  readonly last: number;
+  /** True if no more events will come. */
+  readonly isComplete: boolean;
+}
+
 /** What the page knows when it opens. The rest it reads from the timeline. */
 export interface PageFacts {
   readonly title: string;
@@ -126,6 +138,8 @@ export interface PageFacts {
   readonly canRun: boolean;
   /** True if a lesson is waiting for the user to reply with the page's buttons. */
   readonly canReply: boolean;
+  /** The value of --name in the commands that the page shows, if they need one. */
+  readonly nameFlag?: string | null;
   /** The whole timeline, packed; null: the server sends it. */
   readonly packed: string | null;
 }

@@ -26,15 +26,35 @@ export async function openPage(
   return { page, errors };
 }
 
+export async function startUi(lab: Lab, ...flags: string[]) {
+  const ui = lab.start(['ui', '--json', ...flags]);
+  const { value: line } = await ui.iterable()[Symbol.asyncIterator]().next();
+  return { ui, address: String(JSON.parse(String(line)).url) };
+}
+
+/** Clicks a button, and returns the question that it asks. */
+export async function clickAndAnswer(
+  page: Page,
+  name: string,
+  choice: 'accept' | 'dismiss',
+): Promise<string> {
+  let question = '';
+  page.once('dialog', (dialog) => {
+    question = dialog.message();
+    void dialog[choice]();
+  });
+  await page.getByRole('button', { name, exact: true }).click();
+  return question;
+}
+
 /** Starts `dsys ui` for the lab's cluster, and opens its page. */
 export async function openLivePage(
   browser: Browser,
   lab: Lab,
   options: BrowserContextOptions = {},
 ) {
-  const ui = lab.start(['ui', '--json']);
-  const { value: line } = await ui.iterable()[Symbol.asyncIterator]().next();
-  const opened = await openPage(browser, JSON.parse(String(line)).url, options);
+  const { ui, address } = await startUi(lab);
+  const opened = await openPage(browser, address, options);
   opened.page.setDefaultTimeout(120_000);
   return { ...opened, ui };
 }

@@ -8,7 +8,7 @@ import { connect } from '../../src/database/client/connect.ts';
 import { List } from '../../src/redis/collections/list.ts';
 import { encodeValue } from '../../src/redis/storage/encoding.ts';
 import { Lab } from '../commands/lab.ts';
-import { openPage } from './chromium.ts';
+import { clickAndAnswer, openPage, startUi } from './chromium.ts';
 
 let browser: Browser;
 let lab: Lab;
@@ -23,6 +23,7 @@ const button = (name: string) => page.getByRole('button', { name, exact: true })
 const listed = () => field('Stored keys').getByRole('rowheader').allInnerTexts();
 const cells = () => field('Stored keys').locator('td').allInnerTexts();
 const value = () => field('Value').inputValue();
+const ask = (name: string, choice: 'accept' | 'dismiss') => clickAndAnswer(page, name, choice);
 const stored = (key: string) => async () => (await db.get(key, slowly)).text;
 
 beforeAll(async () => {
@@ -39,11 +40,10 @@ function useCluster(...flags: string[]): void {
     expect((await lab.up(...flags)).code).toBe(0);
     db = await connect({ home: lab.home });
     for (const key of items) await db.put(key, `in ${key}`, slowly);
-    const ui = lab.start(['ui', '--json']);
-    const { value: line } = await ui.iterable()[Symbol.asyncIterator]().next();
-    address = JSON.parse(String(line)).url;
+    const started = await startUi(lab);
+    address = started.address;
     return async () => {
-      ui.kill('SIGINT');
+      started.ui.kill('SIGINT');
       await db.close();
       await lab.close();
     };
@@ -63,18 +63,7 @@ function useCluster(...flags: string[]): void {
 async function select(key: string): Promise<void> {
   await field('Key').fill(key);
   await page.locator('.path').getByText(key).waitFor();
-  await button('Delete').click({ trial: true });
-}
-
-/** Clicks a button, and returns the question that it asks. */
-async function ask(name: string, choice: 'accept' | 'dismiss'): Promise<string> {
-  let question = '';
-  page.once('dialog', (dialog) => {
-    question = dialog.message();
-    void dialog[choice]();
-  });
-  await button(name).click();
-  return question;
+  await page.locator('.command', { hasText: /dsys del.*--if-version/ }).waitFor();
 }
 
 async function expectUncountedReads(): Promise<void> {

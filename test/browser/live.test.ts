@@ -70,6 +70,23 @@ it('shows the Redis gateway until it is stopped, and not as a node', async () =>
   ui.kill('SIGINT');
 });
 
+it('runs a command while six tabs are open, and shows its effect in all of them', async () => {
+  const { page: first, ui } = await openLivePage(browser, lab);
+  const pages = [first];
+  while (pages.length < 6) {
+    const page = await first.context().newPage();
+    page.setDefaultTimeout(120_000);
+    await page.goto(first.url());
+    pages.push(page);
+  }
+  for (const page of pages) await leaderOn(page);
+  await first.getByRole('button', { name: 'node1: ' }).click();
+  await first.getByRole('button', { name: 'Kill', exact: true }).click();
+  for (const page of pages) await summary(page).getByText('2 of 3 nodes are up').waitFor();
+  await first.context().close();
+  ui.kill('SIGINT');
+});
+
 it('shows a stale read when the report opens', async () => {
   const operations = [
     { f: 'write', key: 'x', value: 'old', call: 1000, return: 3000, out: { ok: true } },

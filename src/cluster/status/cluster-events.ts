@@ -38,17 +38,21 @@ export class ClusterEvents {
   nodes: readonly string[];
   /** The known faults by id, because the events that end them carry only the id. */
   readonly #faults = new Map<string, KnownFault>();
-  /** True for a user's servers, which are started by another command and report nothing themselves. */
+  /** True for a user's servers, which are started by another command. */
   readonly #hasServers: boolean;
+  /** True if the nodes report nothing themselves, so that only the commands tell when they start. */
+  readonly #areSilent: boolean;
 
   constructor(options: {
     readonly epochMs: number;
     readonly nodes: readonly string[];
     readonly hasServers?: boolean;
+    readonly isEtcd?: boolean;
   }) {
     this.epochMs = options.epochMs;
     this.nodes = options.nodes;
     this.#hasServers = options.hasServers ?? false;
+    this.#areSilent = this.#hasServers || (options.isEtcd ?? false);
   }
 
   /** Translates an event, preceded by the ends of any faults that expired before it. */
@@ -68,23 +72,23 @@ export class ClusterEvents {
     const { kind, node, detail } = event;
     if (kind === 'fault') return [this.#start(t, detail)];
     if (kind === 'heal') return listIn(detail.faults).flatMap((id) => this.#end(t, id));
-    if (kind === 'advance')
-      return [
-        { t, kind: 'note', node, text: `The time jumps by ${exactDuration(Number(detail.byMs))}` },
-      ];
+    if (kind === 'advance') {
+      const text = `The time jumps by ${exactDuration(Number(detail.byMs))}`;
+      return [{ t, kind: 'note', node, text, isTimeJump: true }];
+    }
     if (kind === 'roles') return [...recordedRoles(detail, t)];
     if (node === null) return this.#ofCluster(t, event);
     const command = commands[kind];
     if (command === undefined) return reported(event, t, node);
-    // An event is recorded when its command has finished. For a user's servers, use the time at which the
+    // An event is recorded when its command has finished. For silent nodes, use the time at which the
     // command began instead, because the server is unavailable from then on. The same holds for any kill,
     // to which the other nodes react before the command has finished.
     const began = typeof detail.since === 'number' ? Math.min(t, detail.since - this.epochMs) : t;
-    const from = kind === 'kill' || (this.#hasServers && kind !== 'resume') ? began : t;
+    const from = kind === 'kill' || (this.#areSilent && kind !== 'resume') ? began : t;
     const note = { t: from, kind: 'note', node: null, text: `dsys ${command} ${node}` } as const;
     if (!isNode(node)) return [note];
-    const condition = this.#hasServers && kind === 'restart' ? 'stopped' : conditions[kind];
-    const isStart = this.#hasServers && (kind === 'start' || kind === 'restart');
+    const condition = this.#areSilent && kind === 'restart' ? 'stopped' : conditions[kind];
+    const isStart = this.#areSilent && (kind === 'start' || kind === 'restart');
     return [
       note,
       ...(condition === undefined
@@ -97,7 +101,7 @@ export class ClusterEvents {
   #ofCluster(t: number, { kind, detail }: ClusterEvent): TimelineEvent[] {
     const isStart = kind === 'up' || kind === 'resume';
     const command = !isStart ? kind : this.#hasServers ? 'run' : 'up';
-    const started = isStart && this.#hasServers ? this.nodes : [];
+    const started = isStart && this.#areSilent ? this.nodes : [];
     const stopped = kind === 'down' ? listIn(detail.nodes).filter(isNode) : [];
     return [
       { t, kind: 'note', node: null, text: `dsys ${command}` },

@@ -2,14 +2,21 @@
 // the nodes nor `dsys record` record them.
 
 import { dirname } from 'node:path';
-import type { KeyListing, KeyQuery, ListedKey } from '../../core/model/key-listing.ts';
+import {
+  formatTimeLeft,
+  type KeyListing,
+  type KeyQuery,
+  type KeyRoute,
+  type ListedKey,
+} from '../../core/model/key-listing.ts';
 import { uncountedIdMin } from '../../core/model/operation.ts';
 import type { Db, Entry } from '../../database/client/api.ts';
 import { openUnrecorded } from '../../database/client/open-client.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { readJump } from '../../foundation/home/clock-file.ts';
 import { count, shortened } from '../../foundation/phrases.ts';
-import type { Cluster } from '../cluster.ts';
+import { wallMs } from '../../foundation/real-time.ts';
+import { type Cluster, rereadCluster } from '../cluster.ts';
 import { findRedisType, scanUserEntries } from '../data/user-entries.ts';
 
 const excerptLengthMax = 100;
@@ -20,12 +27,13 @@ const controlCharacter = /[^\P{Cc}\n\t]/u;
 /** The first scan after many writes has to sort the new keys, which can exceed the default timeout. */
 const timeoutMs = 5000;
 
-export async function readKeys({ paths }: Cluster, query: KeyQuery): Promise<KeyListing> {
+export async function readKeys(cluster: Cluster, query: KeyQuery): Promise<KeyListing> {
   try {
+    const { paths } = rereadCluster(cluster);
     const options = { cluster: paths.name, home: dirname(paths.root), name: 'dsys' };
     await using db = await openUnrecorded(options, uncountedIdMin);
     const { aheadMs } = readJump(paths.root);
-    if ('key' in query) return { rows: await readOne(db, query.key, aheadMs) };
+    if ('key' in query) return await readOne(db, query.key, query, aheadMs);
     const rows: ListedKey[] = [];
     const range = { ...query, limit: query.limit + 1, timeoutMs };
     for await (const entry of scanUserEntries(db, range)) {
@@ -39,23 +47,31 @@ export async function readKeys({ paths }: Cluster, query: KeyQuery): Promise<Key
   }
 }
 
-async function readOne(db: Db, key: string, aheadMs: number): Promise<ListedKey[]> {
-  const read = await db.get(key, { timeoutMs });
+async function readOne(
+  db: Db,
+  key: string,
+  { via, level }: KeyRoute,
+  aheadMs: number,
+): Promise<KeyListing> {
+  const read = await db.get(key, { timeoutMs, consistency: level, ...(via !== '' && { via }) });
   const { value, version, text, siblings } = read;
-  if (value === null || version === null) return [];
+  if (value === null || version === null) return { rows: [], via: read.via };
   const isEditable =
     text !== null && !siblings && value.length <= editedBytesMax && !controlCharacter.test(text);
-  return [{ ...summarize({ ...read, key, value, version }, aheadMs), ...(isEditable && { text }) }];
+  const row = summarize({ ...read, key, value, version }, aheadMs);
+  return { rows: [{ ...row, ...(isEditable && { text }) }], via: read.via };
 }
 
 function summarize(entry: Omit<Entry, 'json'>, aheadMs: number): ListedKey {
-  const { key, text, siblings, version, expiresAt } = entry;
+  const { key, text, siblings, version } = entry;
+  const expiresAt = entry.expiresAt ? entry.expiresAt.getTime() - aheadMs : null;
   return {
     key,
     excerpt: text === null || siblings ? null : shortened(text, excerptLengthMax),
     description: describe(entry),
     version: version.index,
-    expiresAt: expiresAt ? expiresAt.getTime() - aheadMs : null,
+    expiresAt,
+    ttl: expiresAt === null ? '' : formatTimeLeft(expiresAt - wallMs()),
   };
 }
 

@@ -13,6 +13,7 @@ import {
   type LoggedEntry,
   listedMax,
   type ReplicaView,
+  refusedWrite,
   type Write,
 } from '../model/replica-view.ts';
 import type { GroupStatus } from '../model/status.ts';
@@ -35,7 +36,12 @@ export function viewOfReplica(replica: Replica | undefined, query: ReplicaQuery)
     ...viewOfRow(journal.read(key, partition), { ...position, voters }, query),
     unmerged: unmerged.slice(-listedMax).map(writeOf),
     unmergedCount: unmerged.length,
-    log: replica.raft.entriesBetween(from, lastIndex).map((entry) => entryOf(entry, key)),
+    log: replica.raft.entriesBetween(from, lastIndex).map((entry) => {
+      const logged = entryOf(entry, key);
+      return partition.refusedWrites.includes(entry.index)
+        ? { ...logged, what: refusedWrite }
+        : logged;
+    }),
   };
 }
 

@@ -43,6 +43,7 @@ import {
 } from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
 import type { PinOperation, PinRef, Stored } from '../model/operation.ts';
+import { listedMax } from '../model/replica-view.ts';
 import { ChangeMemory, type Changes } from './changes.ts';
 import { stateHash } from './hash.ts';
 import {
@@ -125,6 +126,8 @@ export class Partition {
    * then.
    */
   #isUntouched = false;
+  /** The indexes of the latest writes that were refused. They are only shown to users, and not stored. */
+  readonly refusedWrites: LogIndex[] = [];
 
   constructor(options: PartitionOptions) {
     const { bounds = limits, changeMemory = new ChangeMemory() } = options;
@@ -375,6 +378,8 @@ export class Partition {
     const known = this.#sessions.recall(command.session, this.#hlc);
     const result = known ?? this.#executeOnce(at, command);
     this.#sessions.evict(this.#hlc);
+    if (result.kind === 'refused' && this.refusedWrites.push(at.index) > listedMax)
+      this.refusedWrites.shift();
     return result;
   }
 

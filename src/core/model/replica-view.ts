@@ -48,7 +48,7 @@ export type ReplicaView<Value> = Value & {
 };
 
 export type Write<Value> = Value & {
-  /** `put`, `delete` or `increment`; in a log also `merge`, `noop`, `configuration` and others. */
+  /** `put`, `delete` or `increment`; in a log also `refused`, `merge`, `noop`, `configuration` and others. */
   readonly what: string;
   /** What an increment adds. */
   readonly delta: number | null;
@@ -63,6 +63,9 @@ export type LoggedEntry<Value> = Write<Value> & {
    */
   readonly key: string | null;
 };
+
+/** A write whose entry is committed, but changed nothing, for example because its condition failed. */
+export const refusedWrite = 'refused';
 
 /** Values in a view are truncated to this size, except the current value, whose limit the caller chooses. */
 export const excerptBytes = 64;

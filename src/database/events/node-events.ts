@@ -153,6 +153,8 @@ interface NoteEvent extends Moment {
   readonly kind: 'note';
   readonly node: string | null;
   readonly text: string;
+  /** Set for `dsys advance`, after which every key expires earlier. */
+  readonly isTimeJump?: true;
 }
 
 /** The node was busy, and did not record this many events of the kinds above. */

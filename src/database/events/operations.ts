@@ -1,9 +1,11 @@
 // Follows the requests of clients at one node: how many there are, how long they take, and the details of
 // some of them.
 
+import { majority } from '../../core/model/configuration.ts';
 import type { ConnectionId, NodeId } from '../../core/model/ids.ts';
 import {
   type Operation,
+  type Refusal,
   type Reply,
   type Request,
   type Result,
@@ -47,8 +49,7 @@ const queries: readonly string[] = [
   'pin',
   'unpin',
 ];
-/** After these refusals the client tries another node, so they do not count as failures. */
-const redirects: readonly string[] = ['not-leader', 'unavailable', 'overloaded', 'stopping'];
+const redirects: readonly string[] = ['not-leader', 'overloaded', 'stopping'];
 
 interface Open {
   readonly t: number;
@@ -100,7 +101,7 @@ export class Operations implements Activity {
     const refusal = result.kind === 'refused' ? result.refusal : null;
     count(this.results, refusal === null ? 'ok' : refusal.reason);
     if (refusal === null) this.#rate.done += 1;
-    else if (!redirects.includes(refusal.reason)) this.#rate.failed += 1;
+    else if (!isRedirect(refusal)) this.#rate.failed += 1;
     const open = this.#open.get(id);
     if (open?.connection !== connection) return;
     this.#open.delete(id);
@@ -155,6 +156,15 @@ export class Operations implements Activity {
       index: 'version' in result ? (result.version?.index ?? null) : null,
     };
   }
+}
+
+/**
+ * True if the client will try another node, or wait for an election, so that the refusal is not a failure.
+ * Without a majority, there will be no leader to try.
+ */
+function isRedirect({ reason, replicas, reachable }: Refusal): boolean {
+  const lacksMajority = replicas.length > 0 && reachable.length < majority(replicas.length);
+  return redirects.includes(reason) && !lacksMajority;
 }
 
 const outcomes = { none: 'failed', unknown: 'unknown', committed: 'ok' } as const;

@@ -244,7 +244,6 @@ export class Recorder {
     const belief = beliefs[kind];
     if (belief !== undefined)
       emit({ t, kind: 'belief', node, peer: String(detail.member), belief });
-    else if (kind === 'removed-from-cluster') emit({ t, kind: 'note', node, text: removed });
   }
 
   #reportSkipped(t: number): void {
@@ -263,7 +262,6 @@ const checksMax = 16;
  */
 const pbftOrder = groupId(1);
 const pbftGroups = [groupId(0), pbftOrder];
-const removed = 'was removed from the cluster';
 
 /**
  * True if the replica's role, term, leader and applied index are as last recorded, which is the usual case.

@@ -3,7 +3,7 @@
 // gap. For a page or a recording, it also samples the replicas of some keys.
 
 import { appendFileSync } from 'node:fs';
-import { type Cluster, consensusOf, kindOf, readCluster } from '../../cluster/cluster.ts';
+import { type Cluster, consensusOf, kindOf, rereadCluster } from '../../cluster/cluster.ts';
 import { connectIfStore } from '../../cluster/connection.ts';
 import { parseEvent } from '../../cluster/events.ts';
 import { isRunning } from '../../cluster/processes/node-process.ts';
@@ -22,7 +22,12 @@ import { isMissing } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import type { ClusterPaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import { ClusterState, clusterStateAt, eventsOfState } from '../../timeline/cluster-state.ts';
+import {
+  ClusterState,
+  clusterStateAt,
+  eventsOfState,
+  outdatesHealth,
+} from '../../timeline/cluster-state.ts';
 import { formatEvents, parseEvents, type TimelineEvent } from '../../timeline/event.ts';
 import type { Passage } from '../../timeline/passage.ts';
 import type { ReplicaEvent } from '../../timeline/replica-event.ts';
@@ -44,6 +49,8 @@ interface FollowOptions {
   readonly sampler?: ReplicaSampler;
   /** Default true. The check takes seconds if the cluster is unavailable. */
   readonly checksHealth?: boolean;
+  /** If true, `gap` events enclose the past, and any time for which this process was suspended. */
+  readonly marksGaps?: boolean;
 }
 
 interface Probed {
@@ -92,7 +99,8 @@ export async function pastEventsOf(cluster: Cluster): Promise<readonly TimelineE
 /** Returns the past events, plus what the replicas of the most recently used keys hold now. */
 export async function pastWithReplicasOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
   await using db = await connectIfStore(cluster);
-  const events = await new Follower(cluster, db, { sampler: new ReplicaSampler() }).catchUp();
+  const options = { sampler: new ReplicaSampler(), marksGaps: true };
+  const events = await new Follower(cluster, db, options).catchUp();
   // Add an event at the current time, so that the page's timeline extends to now. Otherwise it would end at
   // the last change, and a fault that has ended would look as if it were still active.
   return [...events, { t: timelineMs(), kind: 'note', node: null, text: 'This page was written' }];
@@ -168,16 +176,24 @@ class Follower {
    * shows it, because records that arrive in between may explain it.
    */
   #differences: ReadonlySet<string> = new Set();
+  /** The nodes that were removed. They go on reporting for a moment, which must not bring them back. */
+  readonly #removed = new Set<string>();
   #lastAt = Number.NEGATIVE_INFINITY;
+  /** When the last round ended. */
+  #watchedAt = Number.NEGATIVE_INFINITY;
+  /** True until a status has shown what happened while nobody was watching. */
+  #isInGap = false;
   #round = 0;
   #statusRound = 0;
   /** Rounds go on during a probe, because it takes seconds if requests fail. */
   #probe: { readonly result: Promise<Probed>; hasEnded: boolean } | null = null;
   readonly #checksHealth: boolean;
+  readonly #marksGaps: boolean;
 
-  constructor(cluster: Cluster, db: Db | null, { sampler, checksHealth = true }: FollowOptions) {
-    this.#sampler = sampler;
-    this.#checksHealth = checksHealth;
+  constructor(cluster: Cluster, db: Db | null, options: FollowOptions) {
+    this.#sampler = options.sampler;
+    this.#checksHealth = options.checksHealth ?? true;
+    this.#marksGaps = options.marksGaps ?? false;
     this.#cluster = cluster;
     this.#db = db;
     const { paths, nodes } = cluster;
@@ -185,6 +201,7 @@ class Follower {
       epochMs: this.#epochMs,
       nodes,
       hasServers: cluster.file.servers !== undefined,
+      isEtcd: cluster.file.etcd !== undefined,
     });
     this.#file = new Tail({ name: '', path: paths.events });
     this.#passages = new Tail({ name: '', path: paths.passages });
@@ -195,24 +212,28 @@ class Follower {
     const isFirst = this.#round === 0;
     const needsStatus = this.#probe === null && this.#round >= this.#statusRound;
     this.#round += 1;
-    if (needsStatus && !this.#readAgain()) return null;
     // Sample the replicas before fetching the nodes' events. The events then reach past the time of the
     // samples, so both can be merged in time order.
     const samples = await this.#sampleReplicas();
     const records = await this.#askForRecords(needsStatus);
+    const lines = [...this.#file.newLines()].map(wholeLine);
+    // Check after reading the lines, because they may belong to a new cluster with the same name.
+    if ((needsStatus || lines.length > 0) && !this.#readAgain()) return null;
     const passages = [...this.#passages.newLines()].flatMap((line) => parseEvents(wholeLine(line)));
     const happened = [
       ...this.#recordsIn(records),
-      ...this.#newClusterEvents(),
+      ...this.#translate(lines),
       ...passages,
       ...samples,
     ]
       .map((event) => this.#inOrder(event))
       .sort((a, b) => a.t - b.t);
-    const opening = isFirst ? [this.#openingAt(happened[0]?.t ?? timelineMs())] : [];
-    const events = [...opening, ...happened].filter((event) => this.#isNews(event));
-    // What a probe has seen before a node or a fault changed says nothing about the present.
-    if (events.some(({ kind }) => kind === 'condition' || kind === 'fault')) {
+    const startsAt = happened[0]?.t ?? timelineMs();
+    const opening = isFirst ? [this.#openingAt(startsAt)] : [];
+    const gap = this.#findGap(isFirst ? startsAt : Math.min(startsAt, this.#watchedAt));
+    const events = [...opening, ...gap, ...happened].filter((event) => this.#isNews(event));
+    // What a probe has seen before a gap, or before a node or a fault changed, says nothing about the present.
+    if (gap.length > 0 || events.some(outdatesHealth)) {
       this.#probe = null;
       this.#statusRound = 0;
     }
@@ -220,6 +241,7 @@ class Follower {
     const probed = await this.#takeProbe(isFirst);
     if (probed !== null) events.push(...this.#corrections(probed, isFirst));
     this.#lastAt = events.at(-1)?.t ?? this.#lastAt;
+    this.#watchedAt = timelineMs();
     for (const event of events) this.#sampler?.onEvent(event);
     return events;
   }
@@ -239,7 +261,14 @@ class Follower {
     const stopped = this.#clusterState.sortedNodes
       .filter(({ condition }) => !['stopped', 'killed', 'crashed'].includes(condition))
       .map(({ name }) => conditionOf(t, name, 'stopped'));
-    return [...stopped, { t, kind: 'note', node: null, text: 'The cluster was removed' }];
+    return [...stopped, { t, kind: 'removal' }];
+  }
+
+  /** Begins a gap at `t` if this is the first round, or if the process was suspended since the last one. */
+  #findGap(t: number): readonly TimelineEvent[] {
+    if (!this.#marksGaps || timelineMs() < this.#watchedAt + silentMsMax) return [];
+    this.#isInGap = true;
+    return [{ t, kind: 'gap', phase: 'start' }];
   }
 
   /** With `isPatient`, the running nodes get a second attempt. */
@@ -340,10 +369,10 @@ class Follower {
     });
   }
 
-  #newClusterEvents(): TimelineEvent[] {
+  #translate(lines: readonly string[]): TimelineEvent[] {
     // Recompute the offset each time, because the wall clock may have been changed.
     this.#clusterEvents.epochMs = wallMs() - timelineMs();
-    const events = [...this.#file.newLines()].flatMap((line) => parseEvent(wholeLine(line)) ?? []);
+    const events = lines.flatMap((line) => parseEvent(line) ?? []);
     const happened = events.flatMap((event) => this.#clusterEvents.translate(event));
     return [...happened, ...this.#clusterEvents.expire(timelineMs())];
   }
@@ -351,7 +380,7 @@ class Follower {
   /** Rereads cluster.json, because members may change. Returns false if the cluster is gone. */
   #readAgain(): boolean {
     try {
-      this.#cluster = readCluster(this.#cluster.paths);
+      this.#cluster = rereadCluster(this.#cluster);
     } catch (cause) {
       if (cause instanceof DsysError && cause.code === 'cluster-not-found') return false;
       throw cause;
@@ -374,15 +403,19 @@ class Follower {
     const nameOf = (event: TimelineEvent): string => JSON.stringify({ ...event, t: 0 });
     this.#differences = new Set(events.map(nameOf));
     const hasRecords = this.#db !== null;
+    const isCatchingUp = isFirst || this.#isInGap;
     const lasting = events.filter(
-      (event) => isFirst || before.has(nameOf(event)) || (!hasRecords && event.kind === 'role'),
+      (event) =>
+        isCatchingUp || before.has(nameOf(event)) || (!hasRecords && event.kind === 'role'),
     );
     // For a user's servers, the health would only repeat the conditions of the nodes.
     if (hasRecords && this.#checksHealth) lasting.push(healthEvent(report, t));
     if (hasRecords) lasting.push(...memberEvents(report, t));
     if (kindOf(this.#cluster) === 'raft') lasting.push(...this.#placement.onReport(report, t));
     const news = lasting.filter((event) => this.#isNews(event));
-    return isFirst ? news.map(asInitial) : news;
+    const end = this.#isInGap ? [{ t, kind: 'gap', phase: 'end' } as const] : [];
+    this.#isInGap = false;
+    return [...(isFirst ? news.map(asInitial) : news), ...end];
   }
 
   #gatewayEvent(redis: ClusterReport['redis'], t: number): TimelineEvent {
@@ -392,7 +425,10 @@ class Follower {
 
   /** Applies the event, or returns false if the state already has it, as when two sources report it. */
   #isNews(event: TimelineEvent): boolean {
-    if (this.#clusterState.shows(event)) return false;
+    if (event.kind === 'condition' && event.condition === 'up') this.#removed.delete(event.node);
+    const isOfRemoved = 'node' in event && this.#removed.has(event.node ?? '');
+    if (isOfRemoved || this.#clusterState.shows(event)) return false;
+    if (event.kind === 'condition' && event.condition === 'removed') this.#removed.add(event.node);
     this.#clusterState.apply(event);
     return true;
   }

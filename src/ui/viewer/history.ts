@@ -3,9 +3,9 @@
 
 import { ClusterState, eventsOfState } from '../../timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
-import { packEvents, unpackEvents } from '../../timeline/packed-events.ts';
+import { type EventUpdate, packEvents, unpackEvents } from '../../timeline/packed-events.ts';
 
-export interface Chunk {
+interface Chunk {
   readonly id: number;
   readonly text: string;
 }
@@ -14,6 +14,8 @@ const chunkEvents = 2000;
 const bytesMaxDefault = 64 << 20;
 /** The most events to keep, which is as many as the page keeps. */
 const eventsMax = 500_000;
+/** An update ends with the chunk that reaches this size. */
+const updateBytes = 1 << 20;
 
 export class History {
   readonly #bytesMax: number;
@@ -24,7 +26,7 @@ export class History {
   readonly #before = new ClusterState();
   #isComplete = false;
   #next = 1;
-  #waiting: (() => void)[] = [];
+  readonly #waiting = new Set<() => void>();
 
   constructor(bytesMax = bytesMaxDefault) {
     this.#bytesMax = bytesMax;
@@ -49,36 +51,41 @@ export class History {
     this.#wake();
   }
 
-  get isComplete(): boolean {
-    return this.#isComplete;
+  /** Returns an empty history, in which the readers of this one start over. */
+  successor(): History {
+    const next = new History(this.#bytesMax);
+    next.#next = this.#next + 1;
+    return next;
   }
 
-  /** Returns the chunk after chunk `id`, or null if it does not exist yet or was dropped. */
-  after(id: number): Chunk | null {
-    return this.#chunks[id + 1 - this.#oldest] ?? null;
+  /**
+   * Returns what follows chunk `seen`. A new reader, or one whose next chunk was dropped, starts over with
+   * the state before the oldest chunk.
+   */
+  readAfter(seen: number): EventUpdate {
+    const isRestart = !(seen >= this.#oldest - 1 && seen < this.#next);
+    const chunks = isRestart ? [packEvents(eventsOfState(this.#before))] : [];
+    let last = isRestart ? this.#oldest - 1 : seen;
+    for (let bytes = 0; bytes < updateBytes; last += 1) {
+      const chunk = this.#chunks[last + 1 - this.#oldest];
+      if (chunk === undefined) break;
+      chunks.push(chunk.text);
+      bytes += chunk.text.length;
+    }
+    return { isRestart, chunks, last, isComplete: this.#isComplete && last === this.#next - 1 };
   }
 
-  /** True if a reader that has seen chunk `id` can continue without a gap. */
-  continuesFrom(id: number): boolean {
-    return id >= this.#oldest - 1 && id < this.#next;
-  }
-
-  /** Where a new reader begins: the state before the oldest chunk. */
-  get start(): Chunk {
-    return { id: this.#oldest - 1, text: packEvents(eventsOfState(this.#before)) };
-  }
-
-  /** Resolves when something was added, or the signal aborts. */
-  changed(signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      if (signal.aborted) return resolve();
+  /** Resolves when there is something to read after chunk `seen`, or after the timeout. */
+  async waitForNews(seen: number, timeoutMs: number): Promise<void> {
+    if (seen !== this.#next - 1 || this.#isComplete) return;
+    await new Promise<void>((resolve) => {
       const wake = (): void => {
-        signal.removeEventListener('abort', wake);
-        this.#waiting = this.#waiting.filter((each) => each !== wake);
+        clearTimeout(timer);
+        this.#waiting.delete(wake);
         resolve();
       };
-      signal.addEventListener('abort', wake);
-      this.#waiting.push(wake);
+      const timer = setTimeout(wake, timeoutMs).unref();
+      this.#waiting.add(wake);
     });
   }
 

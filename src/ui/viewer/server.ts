@@ -1,15 +1,19 @@
-// The server of the page: one HTML file, the events of a timeline as a stream, and the commands that the page
-// may run.
+// The server of the page: one HTML file, the events of a timeline, and the commands that the page may run.
 //
-//   source ──► History ──► one stream for each browser, at its own pace
+//   source ──► History ──► GET /events, which each page repeats at its own pace
 //   source.run ◄── POST /run
 //   source.reply ◄── POST /reply
 //   source.select ◄── POST /select
 //   source.keys ◄── POST /keys
 
-import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { type KeyListing, type KeyQuery, listedKeysMax } from '../../core/model/key-listing.ts';
+import {
+  type KeyListing,
+  type KeyQuery,
+  listedKeysMax,
+  requestBytesMax,
+} from '../../core/model/key-listing.ts';
+import { consistencies } from '../../core/model/operation.ts';
 import { checkKey } from '../../database/client/dispatch/requests.ts';
 import { DsysError, errorMessage, usageError } from '../../foundation/errors.ts';
 import { newToken } from '../../foundation/home/token-file.ts';
@@ -30,7 +34,7 @@ import {
   readJson,
 } from '../http-api/local-server.ts';
 import { callerGone } from '../http-api/responses.ts';
-import { type Chunk, History } from './history.ts';
+import { History } from './history.ts';
 
 export interface ViewerSource {
   /**
@@ -40,6 +44,8 @@ export interface ViewerSource {
   events(signal: AbortSignal): AsyncIterable<readonly TimelineEvent[]>;
   /** Runs commands against the cluster. null: a recorded or simulated run, which cannot be changed. */
   readonly run: ((line: CommandLine) => Promise<Outcome>) | null;
+  /** The value of --name that a command needs in a terminal, or null if it finds the cluster without. */
+  readonly nameFlag?: () => string | null;
   /** Receives the learner's clicks when a lesson is taken in the browser. */
   readonly reply?: (clicked: unknown) => Promise<void>;
   /** Receives the key that the page shows, so that its replicas become part of the events. */
@@ -64,8 +70,6 @@ interface Context {
   readonly signal: AbortSignal;
 }
 
-const bodyBytesMax = 64 << 10;
-
 /** Resolves when it listens. Without a port it takes a free one. */
 export async function openViewer(options: {
   readonly source: ViewerSource;
@@ -86,7 +90,12 @@ export async function openViewer(options: {
     replace: (next) => {
       ending.abort();
       ending = new AbortController();
-      context = { source: next, history: new History(), token, signal: ending.signal };
+      context = {
+        source: next,
+        history: context.history.successor(),
+        token,
+        signal: ending.signal,
+      };
       void readSource(context);
     },
     close: async () => {
@@ -116,7 +125,7 @@ async function answer(
   response: ServerResponse,
   context: Context,
 ): Promise<void> {
-  const { token, source, history, signal } = context;
+  const { token, source, history } = context;
   const url = new URL(request.url ?? '/', 'http://localhost');
   if (!isLocal(request))
     return refuse(response, 403, 'open the address that was printed at the start');
@@ -127,26 +136,31 @@ async function answer(
     response.setHeader('content-type', 'text/html; charset=utf-8');
     const canRun = source.run !== null;
     const canReply = source.reply !== undefined;
-    response.end(pageWith({ title: 'dsys', canRun, canReply, packed: null }));
+    const nameFlag = source.nameFlag?.() ?? null;
+    response.end(pageWith({ title: 'dsys', canRun, canReply, nameFlag, packed: null }));
     return;
   }
   if (!isToken(token, url.searchParams.get('token')))
-    return refuse(response, 403, 'the token is missing or wrong');
+    return refuse(
+      response,
+      403,
+      'the token is missing or wrong; open the address that dsys printed last',
+    );
   if (request.method === 'GET' && url.pathname === '/events')
-    return streamHistory({ request, response, history, signal });
+    return sendEvents(response, history, Number(url.searchParams.get('after') ?? Number.NaN));
   if (request.method === 'POST' && url.pathname === '/run')
     return runAction(request, response, source);
   if (request.method === 'POST' && url.pathname === '/reply' && source.reply !== undefined) {
-    await source.reply(await readJson(request, bodyBytesMax));
+    await source.reply(await readJson(request, requestBytesMax));
     return sendResult(response, { exitCode: 0, json: {} });
   }
   if (request.method === 'POST' && url.pathname === '/select') {
-    const key = expectKey(await readJson(request, bodyBytesMax));
+    const key = expectKey(await readJson(request, requestBytesMax));
     source.select?.(key);
     return sendResult(response, { exitCode: 0, json: {} });
   }
   if (request.method === 'POST' && url.pathname === '/keys') {
-    const query = parseKeyQuery(await readJson(request, bodyBytesMax));
+    const query = parseKeyQuery(await readJson(request, requestBytesMax));
     return sendResult(response, (await source.keys?.(query)) ?? {});
   }
   refuse(response, 404, 'not found');
@@ -159,7 +173,7 @@ async function runAction(
 ): Promise<void> {
   if (run === null) return refuse(response, 409, 'this run is over and cannot be changed');
   const { exitCode, output } = await run(
-    parseCommand(await readJson(request, bodyBytesMax), request),
+    parseCommand(await readJson(request, requestBytesMax), request),
   );
   sendResult(response, { exitCode, json: JSON.parse(String(output)) });
 }
@@ -184,51 +198,15 @@ function fail(response: ServerResponse, cause: unknown): void {
   response.end(JSON.stringify({ exitCode: 1, json: { error: { message, hint } } }));
 }
 
-/** How long the browser waits before it connects again. */
-const retryMs = 1000;
-
 /**
- * Sends the history to one browser as server-sent events, no faster than it reads them. `restart` clears
- * the page, `events` continues, and `end` says that no more will come.
+ * How long a request for events waits for news. The empty response tells the page that the server is alive.
+ * It also frees the connection, of which a browser has only six for all its tabs.
  */
-export async function streamHistory(options: {
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
-  readonly history: History;
-  readonly signal: AbortSignal;
-}): Promise<void> {
-  const { request, response, history } = options;
-  const closing = new AbortController();
-  response.once('close', () => closing.abort());
-  const signal = AbortSignal.any([options.signal, closing.signal]);
-  response.writeHead(200, { 'content-type': 'text/event-stream' });
-  response.write(`retry: ${retryMs}\n\n`);
-  const send = async (kind: string, { id, text }: Chunk): Promise<void> => {
-    const data = text.trimEnd().replaceAll('\n', '\ndata: ');
-    if (response.write(`event: ${kind}\nid: ${id}\ndata: ${data}\n\n`)) return;
-    // Rejects when the browser goes away.
-    await once(response, 'drain', { signal }).catch(() => closing.abort());
-  };
-  let seen = Number(request.headers['last-event-id'] ?? Number.NaN);
-  while (!signal.aborted) {
-    if (!history.continuesFrom(seen)) {
-      const { start } = history;
-      await send('restart', start);
-      seen = start.id;
-      continue;
-    }
-    const chunk = history.after(seen);
-    if (chunk !== null) {
-      await send('events', chunk);
-      seen = chunk.id;
-    } else if (history.isComplete) {
-      await send('end', { id: seen, text: '' });
-      return void response.end();
-    } else {
-      await history.changed(signal);
-    }
-  }
-  response.end();
+const heartbeatMs = 1000;
+
+async function sendEvents(response: ServerResponse, history: History, seen: number): Promise<void> {
+  await history.waitForNews(seen, heartbeatMs);
+  sendResult(response, history.readAfter(seen));
 }
 
 /** Accepts the commands of the HTTP API, except those that never end or that write to a directory. */
@@ -243,11 +221,21 @@ function parseCommand(words: unknown, { socket }: IncomingMessage): CommandLine 
 }
 
 function parseKeyQuery(body: unknown): KeyQuery {
-  const { key, prefix, after, limit: given } = (body ?? {}) as Record<string, unknown>;
-  if (typeof key === 'string') return { key };
+  const {
+    key,
+    via,
+    level: named,
+    prefix,
+    after,
+    limit: given,
+  } = (body ?? {}) as Record<string, unknown>;
+  const level = consistencies.find((each) => each === named);
+  if (typeof key === 'string' && typeof via === 'string' && level) return { key, via, level };
   const limit = Number(given);
   if (typeof prefix !== 'string' || !Number.isInteger(limit) || limit < 1 || limit > listedKeysMax)
-    throw refused(`expected a key, or a prefix and a limit from 1 to ${listedKeysMax}`);
+    throw refused(
+      `expected a key with its route, or a prefix and a limit from 1 to ${listedKeysMax}`,
+    );
   return { prefix, limit, ...(after !== undefined && { after: expectKey(after) }) };
 }
 

@@ -1,9 +1,9 @@
-// What a browser does, for the tests of the server: requests with any Host, and streams of events.
+// What a browser does, for the tests of the server: requests with any Host, and requests for events.
 
 import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { TimelineEvent } from '../../../src/timeline/event.ts';
-import { unpackEvents } from '../../../src/timeline/packed-events.ts';
+import { type EventUpdate, unpackEvents } from '../../../src/timeline/packed-events.ts';
 
 export interface Answer {
   readonly status: number;
@@ -22,7 +22,7 @@ export async function call(address: string, path: string, options: Call = {}): P
   return { status: response.statusCode ?? 0, body: await text(response) };
 }
 
-export function open(address: string, path: string, options: Call = {}): Promise<IncomingMessage> {
+function open(address: string, path: string, options: Call = {}): Promise<IncomingMessage> {
   const { method = 'GET', headers = {}, body = '' } = options;
   const url = new URL(path, address);
   url.searchParams.set('token', new URL(address).hash.slice(1));
@@ -31,26 +31,9 @@ export function open(address: string, path: string, options: Call = {}): Promise
   });
 }
 
-export interface Message {
-  readonly kind: string;
-  readonly id: string;
-  readonly events: readonly TimelineEvent[];
-}
-
-/** The messages of a stream, as an EventSource receives them. */
-export async function* messages(response: IncomingMessage): AsyncGenerator<Message> {
-  let rest = '';
-  for await (const part of response.setEncoding('utf8')) {
-    const blocks = (rest + part).split('\n\n');
-    rest = blocks.pop() ?? '';
-    for (const block of blocks) {
-      const field = (name: string): string =>
-        [...block.matchAll(new RegExp(`^${name}: (.*)$`, 'gm'))]
-          .map((found) => found[1])
-          .join('\n');
-      if (field('event') === '') continue;
-      const events = field('data') === '' ? [] : unpackEvents(field('data'));
-      yield { kind: field('event'), id: field('id'), events };
-    }
-  }
+/** Asks for the events after a chunk, as the page does. */
+export async function readEvents(address: string, after = -1) {
+  const update: EventUpdate = JSON.parse((await call(address, `/events?after=${after}`)).body);
+  const events: readonly TimelineEvent[] = update.chunks.flatMap(unpackEvents);
+  return { ...update, events };
 }

@@ -1,12 +1,9 @@
 // The history stays small, whatever browsers do.
 
-import { EventEmitter } from 'node:events';
-import type { IncomingMessage, ServerResponse } from 'node:http';
 import { describe, expect, it } from 'vitest';
 import type { TimelineEvent } from '../../../src/timeline/event.ts';
-import { packEvents, unpackEvents } from '../../../src/timeline/packed-events.ts';
+import { unpackEvents } from '../../../src/timeline/packed-events.ts';
 import { History } from '../../../src/ui/viewer/history.ts';
-import { streamHistory } from '../../../src/ui/viewer/server.ts';
 
 const opening: TimelineEvent = {
   t: 0,
@@ -32,51 +29,21 @@ describe('History', () => {
     const history = new History(1000);
     history.add([opening]);
     for (let t = 1; t <= 100; t++) history.add([leads(t)]);
-    expect(history.continuesFrom(3)).toBe(false);
-    const { id, text } = history.start;
-    const term = id - 1;
-    expect(unpackEvents(text).at(-1)).toMatchObject({ role: 'leader', term });
-    expect(unpackEvents(history.after(id)?.text ?? '')).toEqual([leads(term + 1)]);
-    expect(history.after(101)).toBeNull();
+    const { isRestart, chunks, last } = history.readAfter(3);
+    const [start = [], ...kept] = chunks.map(unpackEvents);
+    const term = 100 - kept.length;
+    expect([isRestart, last]).toEqual([true, 101]);
+    expect(start.at(-1)).toMatchObject({ role: 'leader', term });
+    expect(kept[0]).toEqual([leads(term + 1)]);
+    expect(history.readAfter(last).chunks).toEqual([]);
   });
-});
 
-/** A browser that takes nothing until it wakes up. */
-class SleepingBrowser extends EventEmitter {
-  readonly received: string[] = [];
-  isAwake = false;
-
-  writeHead(): void {
-    this.received.length = 0;
-  }
-
-  write(text: string): boolean {
-    this.received.push(text);
-    return this.isAwake;
-  }
-
-  end(): void {
-    this.emit('close');
-  }
-}
-
-it('a sleeping browser receives nothing more, and starts over when it wakes up', async () => {
-  const history = new History(1000);
-  history.add([opening]);
-  const browser = new SleepingBrowser();
-  const streaming = streamHistory({
-    request: { headers: {} } as IncomingMessage,
-    response: browser as unknown as ServerResponse,
-    history,
-    signal: new AbortController().signal,
+  it('sends a long timeline in parts, of which only the last is complete', () => {
+    const history = new History();
+    const text = 'x'.repeat(600_000);
+    for (const t of [1, 2, 3]) history.add([{ t, kind: 'note', node: null, text }]);
+    history.complete();
+    expect(history.readAfter(0)).toMatchObject({ last: 2, isComplete: false });
+    expect(history.readAfter(2)).toMatchObject({ last: 3, isComplete: true });
   });
-  for (let t = 1; t <= 100; t++) history.add([leads(t)]);
-  history.complete();
-  expect(browser.received).toHaveLength(2);
-  browser.isAwake = true;
-  browser.emit('drain');
-  await streaming;
-  expect(browser.received[2]).toContain('event: restart');
-  expect(browser.received.at(-2)).toContain(packEvents([leads(100)]));
-  expect(browser.received.at(-1)).toContain('event: end');
 });

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { TimelineEvent } from '../../../src/timeline/event.ts';
 import { openViewer, type Viewer } from '../../../src/ui/viewer/server.ts';
 import { FakeCluster, refusal } from '../../browser/fake-cluster.ts';
-import { call, messages, open } from './browser.ts';
+import { call, readEvents } from './browser.ts';
 
 const note = (t: number): TimelineEvent => ({ t, kind: 'note', node: null, text: `note ${t}` });
 const viewers: Viewer[] = [];
@@ -62,27 +62,27 @@ describe('events', () => {
   it('sends every browser everything so far, and then what happens', async () => {
     const cluster = new FakeCluster([note(1)]);
     const address = await view(cluster);
-    const streams = [await open(address, '/events'), await open(address, '/events')].map(messages);
-    for (const stream of streams) {
-      expect(await stream.next()).toMatchObject({ value: { kind: 'restart', events: [] } });
-      expect(await stream.next()).toMatchObject({ value: { kind: 'events', events: [note(1)] } });
-    }
+    const first = await readEvents(address);
+    expect(first).toMatchObject({ isRestart: true, events: [note(1)], isComplete: false });
     cluster.push(note(2));
-    for (const stream of streams)
-      expect(await stream.next()).toMatchObject({ value: { events: [note(2)] } });
+    expect(await readEvents(address, first.last)).toMatchObject({
+      isRestart: false,
+      events: [note(2)],
+    });
+    expect(await readEvents(address)).toMatchObject({ events: [note(1), note(2)] });
   });
 
-  it('continues after the last event that a browser has seen', async () => {
-    const cluster = new FakeCluster([note(1)]);
-    const address = await view(cluster);
-    const first = messages(await open(address, '/events'));
-    await first.next();
-    const { value: seen } = await first.next();
-    cluster.push(note(2));
-    await first.next();
-    const headers = { 'last-event-id': seen?.id ?? '' };
-    const again = messages(await open(address, '/events', { headers }));
-    expect(await again.next()).toMatchObject({ value: { kind: 'events', events: [note(2)] } });
+  it('responds even if nothing happens', async () => {
+    const address = await view(new FakeCluster([note(1)]));
+    const { last } = await readEvents(address);
+    expect(await readEvents(address, last)).toMatchObject({ last, isRestart: false, events: [] });
+  });
+
+  it('makes a browser start over when it shows another source', async () => {
+    const address = await view(new FakeCluster([note(1)]));
+    const { last } = await readEvents(address);
+    viewers[0]?.replace(new FakeCluster([note(2)]));
+    expect(await readEvents(address, last)).toMatchObject({ isRestart: true, events: [note(2)] });
   });
 });
 
@@ -141,10 +141,18 @@ describe('commands', () => {
     const ask = async (query: unknown) =>
       (await call(address, '/keys', { method: 'POST', body: JSON.stringify(query) })).status;
     const page = { prefix: 'a', after: 'ab', limit: 25 };
-    for (const query of [null, 'a', { prefix: '' }, { ...page, limit: 26 }, { ...page, after: 7 }])
+    const one = { key: 'a', via: 'node1', level: 'one' };
+    for (const query of [
+      { ...one, level: 'two' },
+      null,
+      'a',
+      { prefix: '' },
+      { ...page, limit: 26 },
+      { ...page, after: 7 },
+    ])
       expect(await ask(query)).toBe(400);
-    for (const query of [page, { key: 'a' }]) expect(await ask(query)).toBe(200);
-    expect(keys.mock.calls).toEqual([[page], [{ key: 'a' }]]);
+    for (const query of [page, one]) expect(await ask(query)).toBe(200);
+    expect(keys.mock.calls).toEqual([[page], [one]]);
   });
 
   it('runs nothing else', async () => {

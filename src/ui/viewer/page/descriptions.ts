@@ -11,6 +11,13 @@ import { shortText } from '../../../timeline/replica-event.ts';
 import type { PartitionEvent } from '../../../timeline/status-events.ts';
 import { linkStates } from './layout/layout.ts';
 import { controlGroup, hasPartialCopies, type ShownGroup } from './state/shown-group.ts';
+import type { Unknown } from './state/shown-state.ts';
+
+export const unknownWords: Readonly<Record<Unknown, string>> = {
+  unobserved: 'dsys was not watching at this moment, so the state of the nodes is unknown.',
+  disconnected: 'The present state is unknown. The timeline still has the past.',
+  removed: 'The cluster was removed. The timeline still has its past.',
+};
 
 /** The conditions that count as running. A suspected node responds to dsys, though not to the other nodes. */
 const running: readonly NodeCondition[] = ['up', 'suspect'];
@@ -54,18 +61,13 @@ function leadershipWords(clusterState: ClusterState, group: ShownGroup) {
   return { leader: `${leader} of the control group`, leads: `${leads} the control group` };
 }
 
-/** Running nodes that the leader cannot reach, or that it believes to have failed. */
+/** Running nodes that a fault separates from the leader. */
 function cutOffFrom(leader: string, clusterState: ClusterState): readonly string[] {
   const stateOf = linkStates(clusterState);
-  const beliefs = clusterState.nodes.get(leader)?.beliefs;
   return clusterState.sortedNodes
     .filter(({ name, condition }) => name !== leader && running.includes(condition))
     .map(({ name }) => name)
-    .filter(
-      (name) =>
-        ['cut', 'one-way', 'lost'].includes(stateOf(leader, name)) ||
-        ['suspect', 'dead'].includes(beliefs?.get(name) ?? 'alive'),
-    );
+    .filter((name) => ['cut', 'one-way'].includes(stateOf(leader, name)));
 }
 
 interface Standing {
@@ -132,8 +134,23 @@ export function describeNode(
   return `${node.name}: ${facts.filter(Boolean).join(', ') || node.condition}`;
 }
 
-/** For example `3 of 5 nodes: node1 leads in term 3`, or `1 replica of user:1001: no leader`. */
+/** Describes a side of a split: its nodes, its leader and, if that is known, the partitions that it serves. */
 export function sideWords(
+  nodes: readonly string[],
+  clusterState: ClusterState,
+  shown: ShownGroup,
+): string {
+  const partitions = [...clusterState.partitions.values()];
+  const words = describeLeadership(nodes, clusterState, shown);
+  if (shown.key !== null || partitions.length === 0) return words;
+  const served = partitions.filter(
+    ({ state, leader }) => state !== 'unavailable' && nodes.includes(leader ?? ''),
+  );
+  return `${words}; serves ${served.length} of ${partitions.length} partitions`;
+}
+
+/** For example `3 of 5 nodes: node1 leads in term 3`, or `1 replica of user:1001: no leader`. */
+function describeLeadership(
   nodes: readonly string[],
   clusterState: ClusterState,
   shown: ShownGroup,

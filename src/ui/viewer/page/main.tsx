@@ -1,10 +1,12 @@
 // Starts the page: reads the events, moves the time, and draws.
 
+import { ifPossible } from '../../../foundation/if-possible.ts';
 import type { ClusterState } from '../../../timeline/cluster-state.ts';
-import { type PageFacts, unpackEvents } from '../../../timeline/packed-events.ts';
+import { unpackEvents } from '../../../timeline/packed-events.ts';
 import { App, showPanel } from './components/app.tsx';
 import { commandOf, type Result, type RunCommand, send } from './components/commands.tsx';
 import type { Reply } from './components/lesson.tsx';
+import { facts, followEvents } from './connection.ts';
 import { type Layout, layoutOf, Motion, type Size } from './layout/layout.ts';
 import { render } from './preact.ts';
 import { State } from './state/shown-state.ts';
@@ -12,10 +14,12 @@ import './styles/style.css';
 import { trafficAt } from './components/cluster.tsx';
 
 const root = document.getElementById('app') ?? document.body;
-const facts = JSON.parse(document.getElementById('facts')?.textContent ?? '') as PageFacts;
-const token = location.hash.slice(1);
 const prefersStillness = matchMedia('(prefers-reduced-motion: reduce)');
-const state = new State({ now: Date.now, autoplay: !prefersStillness.matches });
+const state = new State({
+  now: Date.now,
+  autoplay: !prefersStillness.matches,
+  canRun: facts.canRun,
+});
 const motion = new Motion();
 let result: Result | null = null;
 
@@ -26,7 +30,7 @@ const run: RunCommand = async (words) => {
   if (state.hasPlacement && ['join', 'leave', 'replace'].includes(words[0] ?? ''))
     state.show('data');
   showPanel();
-  const ended = await send(`/run?token=${token}`, words, running.command);
+  const ended = await send('/run', words, running.command);
   // A slow command replaces the result of a later one only if it has failed.
   if (result === running || ended.isFailed) result = ended;
   wake();
@@ -42,7 +46,7 @@ const reply: Reply = async (clicked) => {
   const command = commandOf(clicked === 'check' ? ['learn', '--check'] : ['learn']);
   if (clicked === 'check') result = { command, isDone: false, isFailed: false, text: '' };
   state.playhead.follow();
-  const sent = await send(`/reply?token=${token}`, clicked, command);
+  const sent = await send('/reply', clicked, command);
   result = sent.isFailed ? sent : null;
   wake();
 };
@@ -91,10 +95,13 @@ function draw(now: number, elapsed: number): void {
     state.view === 'cluster' ? trafficAt(eventStore, playhead.t, playhead.speed) : noTraffic;
   const shown = prefersStillness.matches ? { ...traffic, dots: [] } : traffic;
   const cluster = { clusterState, layout, places: motion.places, traffic: shown };
-  const canRun = facts.canRun && !state.isAsking ? run : null;
-  const canReply = facts.canReply && state.isLive ? reply : null;
+  const canReply = facts.canReply && state.connection === 'open' ? reply : null;
   render(
-    <App {...{ state, facts, cluster, slow, result, onDismiss }} run={canRun} reply={canReply} />,
+    <App
+      {...{ state, facts, cluster, slow, result, onDismiss }}
+      run={state.canRun ? run : null}
+      reply={canReply}
+    />,
     root,
   );
 }
@@ -162,45 +169,33 @@ function focus(selector: string): void {
   document.querySelector<HTMLElement>(selector)?.focus({ preventScroll: true });
 }
 
+/** Keeps what was typed and chosen for keys until the tab is closed. Throws if storage is blocked. */
+function keepInputs(): void {
+  const { key = '', keyInputs } = JSON.parse(sessionStorage.getItem('keys') ?? '{}');
+  state.key = key;
+  Object.assign(state.keyInputs, keyInputs);
+  addEventListener('pagehide', () =>
+    sessionStorage.setItem('keys', JSON.stringify({ key: state.key, keyInputs: state.keyInputs })),
+  );
+}
+
 document.title = facts.title;
+// The next lesson has the same address, and must not begin with the key of the last one.
+if (facts.canRun && !facts.canReply) ifPossible(keepInputs);
 document.addEventListener('keydown', onKey);
+// After a restart of the server on the same port, the new address differs only in its token.
+addEventListener('hashchange', () => location.reload());
 for (const kind of ['click', 'input', 'change', 'keydown', 'pointerdown', 'pointermove'])
   document.addEventListener(kind, wake, { capture: true, passive: true });
 draw(before, 0);
 requestAnimationFrame(onFrame);
 resized.observe(document.querySelector('.picture') ?? root);
-void readEvents(state, facts, token);
+void (facts.packed === null ? followEvents(state) : readReport(facts.packed));
 
-/** Reads the events: from this file, if it is a report, otherwise from the server. */
-async function readEvents(state: State, { packed }: PageFacts, token: string): Promise<void> {
-  if (packed === null) return follow(state, token);
+/** Reads the events that are in the file itself. */
+async function readReport(packed: string): Promise<void> {
   const bytes = Uint8Array.from(atob(packed), (letter) => letter.charCodeAt(0));
   const inflated = new Blob([bytes]).stream().pipeThrough(new DecompressionStream('deflate-raw'));
   state.add(unpackEvents(await new Response(inflated).text()));
   state.complete();
-}
-
-/**
- * Follows the server's event stream. The browser reconnects by itself, and says which events it already
- * has.
- */
-function follow(state: State, token: string): void {
-  const stream = new EventSource(`/events?token=${token}`);
-  const become = (connection: State['connection']): void => {
-    state.connection = connection;
-    state.version += 1;
-  };
-  stream.onopen = () => become('open');
-  // If the browser does not retry, the server has refused the token, which means that it is a different
-  // server now.
-  stream.onerror = () => become(stream.readyState === EventSource.CLOSED ? 'refused' : 'lost');
-  stream.addEventListener('restart', ({ data }) => {
-    state.restart();
-    state.add(unpackEvents(data));
-  });
-  stream.addEventListener('events', ({ data }) => state.add(unpackEvents(data)));
-  stream.addEventListener('end', () => {
-    stream.close();
-    state.complete();
-  });
 }

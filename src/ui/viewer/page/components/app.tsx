@@ -2,9 +2,10 @@
 // less often.
 
 import type { PageFacts } from '../../../../timeline/packed-events.ts';
-import { groupCaption, timeText } from '../descriptions.ts';
+import { groupCaption, timeText, unknownWords } from '../descriptions.ts';
 import { timeTicks } from '../layout/ticks.ts';
 import { useLayoutEffect, useMemo } from '../preact.ts';
+import { bandsIn } from '../state/bands.ts';
 import type { Range } from '../state/playhead.ts';
 import { groupToShow, hasPartitions } from '../state/shown-group.ts';
 import type { State, Tab } from '../state/shown-state.ts';
@@ -66,7 +67,7 @@ export function App(props: AppProps) {
 }
 
 function ClusterView({ state, cluster, run }: AppProps) {
-  const { selected } = state;
+  const { selected, unknown } = state;
   const { opening, words, isEtcd, isForeign, elected } = state.eventStore.latest;
   const hasMessages = state.diagram.kinds.has('message');
   const isShown = state.view === 'cluster';
@@ -80,8 +81,9 @@ function ClusterView({ state, cluster, run }: AppProps) {
       <div class="picture">
         {isShown && <Cluster {...cluster} group={group} selected={selected} onSelect={onSelect} />}
         {opening === null && <p class="empty">Waiting for the first events…</p>}
+        {unknown !== null && <p class="empty unknown">{unknownWords[unknown]}</p>}
       </div>
-      <ul class="legend">
+      <ul class="legend" hidden={unknown !== null}>
         {hasPartitions(cluster.clusterState) && <li class="caption">{groupCaption(group)}</li>}
         {(!isForeign || elected.size > 0) && <li class="leader">{words.leader}</li>}
         <li>{isForeign ? 'node' : words.follower}</li>
@@ -98,7 +100,7 @@ function ClusterView({ state, cluster, run }: AppProps) {
           </li>
         )}
       </ul>
-      <Replicas state={state} clusterState={cluster.clusterState} />
+      {unknown === null && <Replicas state={state} clusterState={cluster.clusterState} />}
     </section>
   );
 }
@@ -190,8 +192,8 @@ function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
     return <LessonPanel passages={told} reply={hasMore ? null : reply} hasMore={hasMore} />;
   }
   if (tab === 'keys') return <KeysPanel state={state} clusterState={clusterState} run={run} />;
-  // These commands depend on the state of the nodes and faults, which may have changed since a past moment.
-  const shown = { clusterState, run: state.isPast ? null : run };
+  if (state.unknown !== null) return <p class="empty">{unknownWords[state.unknown]}</p>;
+  const shown = { clusterState, run };
   return tab === 'nodes' ? <NodesPanel state={state} {...shown} /> : <FaultsPanel {...shown} />;
 }
 
@@ -204,15 +206,18 @@ function Timeline({ state, slow }: AppProps) {
   const series = state.view === 'cluster' && !rates.isEmpty ? all : null;
   const ticks = useMemo(() => timeTicks(window, opening), [slow, opening]);
   const tracks = useMemo(
-    () => <Tracks window={window} ticks={ticks} bands={bands.all} series={series} />,
+    () => (
+      <Tracks window={window} ticks={ticks} bands={bands.all} gaps={state.gaps} series={series} />
+    ),
     [slow, series],
   );
   const leftOf = (t: number): string => {
     const share = (t - window.start) / Math.max(1, window.end - window.start);
     return `${100 * Math.min(1, Math.max(0, share))}%`;
   };
-  const bandRows =
-    state.isLive && state.view !== 'data' ? 3 : 1 + Math.max(0, ...bands.all.map(({ row }) => row));
+  // A live page has spare rows, so that it does not shift with every fault.
+  const rowsMin = state.isLive && state.view !== 'data' ? 3 : 1;
+  const bandRows = Math.max(rowsMin, ...bandsIn(bands.all, window).map(({ row }) => row + 1));
   const seekTo = (event: PointerEvent): void => {
     const box = (event.currentTarget as HTMLElement).getBoundingClientRect();
     const at = (event.clientX - box.left) / box.width;

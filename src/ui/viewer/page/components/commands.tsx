@@ -1,7 +1,8 @@
 // Buttons that run dsys commands. Each shows its command, which can be copied to a terminal.
 
-import { adviceText, dsys } from '../../../../foundation/errors.ts';
+import { adviceText, dsys, errorMessage } from '../../../../foundation/errors.ts';
 import { shortened } from '../../../../foundation/phrases.ts';
+import { facts, post } from '../connection.ts';
 import { useState } from '../preact.ts';
 
 export type RunCommand = (words: readonly string[]) => Promise<Result>;
@@ -13,7 +14,11 @@ export interface Result {
   readonly text: string;
 }
 
-export const commandOf = (words: readonly string[]): string => adviceText(dsys`${words}`);
+/** The command as it must be typed in a terminal. */
+export function commandOf([verb = '', ...others]: readonly string[]): string {
+  const name = facts.nameFlag ? ['--name', facts.nameFlag] : [];
+  return adviceText(dsys`${[verb, ...name, ...others]}`);
+}
 
 interface CommandProps {
   readonly label: string;
@@ -104,15 +109,10 @@ export function ResultLine(props: {
 /** Sends a command to the server. Errors have the message and the hint that the command line prints. */
 export async function send(path: string, body: unknown, command: string): Promise<Result> {
   try {
-    const response = await fetch(path, {
-      method: 'POST',
-      body: JSON.stringify(body),
-    });
-    const { exitCode, json } = (await response.json()) as { exitCode: number; json: unknown };
+    const { exitCode, json } = (await post(path, body)) as { exitCode: number; json: unknown };
     return { command, isDone: true, isFailed: exitCode !== 0, text: textOf(json) };
-  } catch {
-    const text = 'the server of this page does not answer';
-    return { command, isDone: true, isFailed: true, text };
+  } catch (cause) {
+    return { command, isDone: true, isFailed: true, text: errorMessage(cause) };
   }
 }
 
@@ -121,27 +121,36 @@ export async function send(path: string, body: unknown, command: string): Promis
  * lost server.
  */
 export async function selectKey(key: string): Promise<void> {
-  await send(`/select?token=${location.hash.slice(1)}`, key, '');
+  await send('/select', key, '');
 }
 
 interface CommandResponse {
   readonly error?: { readonly message: string; readonly hint?: string };
   readonly found?: boolean;
   readonly siblings?: readonly (string | null)[];
+  readonly siblingEncodings?: readonly (string | null)[];
+  readonly encoding?: string;
   readonly kept?: string | null;
   readonly value?: string | null;
 }
 
 function textOf(json: unknown): string {
-  const { error, found, value, siblings, kept } = (json ?? {}) as CommandResponse;
+  const { error, found, value, encoding, siblings, siblingEncodings, kept } = (json ??
+    {}) as CommandResponse;
   if (error !== undefined) return [error.message, error.hint].filter(Boolean).join('\n');
   if (typeof kept === 'string') return `done; the old directory was moved to ${kept}`;
   if (siblings !== undefined) {
-    const values = siblings.map((each) => shortened(each ?? '(deleted)', valueLengthMax));
+    const values = siblings.map((each, at) =>
+      formatValue(each ?? '(deleted)', siblingEncodings?.[at]),
+    );
     return [`${values.length} concurrent values:`, ...values].join('\n');
   }
   if (found === false) return 'the key does not exist';
-  return value === undefined || value === null ? 'done' : shortened(value, valueLengthMax);
+  return value === undefined || value === null ? 'done' : formatValue(value, encoding);
+}
+
+function formatValue(value: string, encoding: string | null | undefined): string {
+  return `${encoding ? 'binary data, in Base64: ' : ''}${shortened(value, valueLengthMax)}`;
 }
 
 const valueLengthMax = 2000;

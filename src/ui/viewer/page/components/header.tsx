@@ -24,7 +24,7 @@ export function Header(props: {
   const source = state.eventStore.latest.opening?.source ?? '';
   const summary = <p class="summary">{summaryOf(clusterState)}</p>;
   // In a lesson, the steps could give the solution away.
-  const hasRemedies = run !== null && state.isPresent && state.story !== 'lesson';
+  const hasRemedies = run !== null && state.story !== 'lesson';
   return (
     <header>
       <div class="title">
@@ -34,7 +34,7 @@ export function Header(props: {
         {source !== '' && source !== 'live' && <span class="source">{source}</span>}
         {state.hasHealth ? <HealthLine state={state} health={health} /> : summary}
         <p class={`connection ${state.connection}`} role="status">
-          {connectionWords[state.connection]}
+          {describeConnection(state)}
         </p>
         {state.hasNodes && (
           <fieldset class="views" aria-label="View">
@@ -57,7 +57,7 @@ export function Header(props: {
           <button
             type="button"
             class="live"
-            aria-pressed={state.playhead.isFollowing}
+            aria-pressed={state.isPresent}
             title="Show what happens now (L)"
             onClick={() => state.playhead.follow()}
           >
@@ -93,10 +93,20 @@ function Verdict({ verdict, why, evidence }: VerdictEvent) {
   );
 }
 
+function describeConnection({ connection, isLive, isRemoved, story }: State): string {
+  // A lesson removes its cluster when it is solved.
+  if (isRemoved && story === 'lesson') return connectionWords[connection];
+  if (isRemoved) return 'This cluster was removed. To see a new one, run dsys ui again.';
+  if (isLive && connection === 'complete')
+    return 'dsys has stopped watching. The last event says why.';
+  return connectionWords[connection];
+}
+
 const connectionWords: Readonly<Record<State['connection'], string>> = {
   connecting: 'Connecting…',
   open: '',
   complete: '',
+  silent: 'The server of this page does not respond. Is it suspended?',
   lost: 'The server of this page has ended. Trying again…',
   refused: 'This address is no longer valid. Open the one that dsys printed last.',
 };

@@ -5,7 +5,7 @@ import { type Advice, adviceText, type Command, piecesOf } from '../../../../fou
 import type { HealthEvent } from '../../../../timeline/status-events.ts';
 import { timeText } from '../descriptions.ts';
 import type { State } from '../state/shown-state.ts';
-import { CommandButton, type RunCommand } from './commands.tsx';
+import { CommandButton, commandOf, type RunCommand } from './commands.tsx';
 
 const signs: Readonly<Record<Health, string>> = { healthy: '✓', degraded: '▲', unavailable: '✕' };
 
@@ -16,9 +16,7 @@ export function HealthLine({
   readonly state: State;
   readonly health: HealthEvent | null;
 }) {
-  // Without a connection, the last known health says nothing about the present.
-  const isOutdated = state.isLive && !state.isPast && !state.isPresent;
-  if (health === null || isOutdated) {
+  if (health === null) {
     return (
       <p class="health" aria-live="polite">
         <strong>{state.isPresent ? 'checking…' : 'health unknown'}</strong>
@@ -38,8 +36,8 @@ export function HealthLine({
 /** Without this notice, a paused page could be mistaken for the present. */
 export function PastNotice({ state }: { readonly state: State }) {
   const { health, opening } = state.eventStore.latest;
-  const now =
-    health !== null && state.connection === 'open' ? ` The cluster is ${health.health} now.` : '';
+  const isKnown = health !== null && state.isConnected;
+  const now = isKnown ? ` The cluster is ${health.health} now.` : '';
   return (
     <p class="past">{`This is ${timeText(state.playhead.t, opening, 0)}.${now} Press Live to return.`}</p>
   );
@@ -67,7 +65,7 @@ export function Remedies({
 
 /** The page may not read or write files, so snapshots are left to the terminal. */
 function Remedy({ command, run }: { readonly command: Command; readonly run: RunCommand }) {
-  const text = adviceText(command);
+  const text = commandOf(command.dsys);
   if (command.dsys[0] === 'snapshot') return <code>{text}</code>;
   // The button is about to disappear. Without a focus, another press of the space bar would pause the page.
   const runAndRefocus: RunCommand = (words) => {

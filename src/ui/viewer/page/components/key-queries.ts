@@ -6,7 +6,10 @@ import {
   type KeyQuery,
   listedKeysMax,
 } from '../../../../core/model/key-listing.ts';
+import { errorMessage } from '../../../../foundation/errors.ts';
+import { post } from '../connection.ts';
 import { useEffect, useState } from '../preact.ts';
+import type { KeyInputs } from '../state/key-inputs.ts';
 import type { State } from '../state/shown-state.ts';
 import { typingMs } from './replicas.tsx';
 
@@ -15,21 +18,23 @@ const timeoutMs = 20_000;
 
 export type KeyPages = ReturnType<typeof useKeyPages>;
 
-/** Keeps the prefix and the page of the table. Stored keys are read only while the present is shown. */
+/** Reads a page of the table. Stored keys are read only while the present is shown. */
 export function useKeyPages(state: State) {
-  // `cursors` has the last key of each earlier page.
-  const [{ prefix, cursors, delayMs }, setPosition] = useState({
-    prefix: '',
-    cursors: [] as readonly string[],
-    delayMs: 0,
-  });
-  const [round, setRound] = useState(0);
+  const { prefix, cursors } = state.keyInputs;
+  const [delayMs, setDelayMs] = useState(0);
+  const [refreshes, setRefreshes] = useState(0);
+  // A jump of the time changes every expiry, but no version.
+  const round = refreshes + state.timeJumps;
   const [limit] = useState(countFittingRows);
-  const isPresent = state.isLive && !state.isPast;
+  const { isPresent } = state;
   const after = cursors.at(-1);
   const query = { prefix, limit, ...(after !== undefined && { after }) };
   const { listing, isCurrent } = useListing(isPresent ? query : null, round, delayMs);
-  const refresh = (): void => setRound((last) => last + 1);
+  const refresh = (): void => setRefreshes((last) => last + 1);
+  const moveTo = (position: Pick<KeyInputs, 'prefix' | 'cursors'>, waitMs: number): void => {
+    Object.assign(state.keyInputs, position);
+    setDelayMs(waitMs);
+  };
   useRetry(state, listing, refresh);
   return {
     listing,
@@ -39,8 +44,8 @@ export function useKeyPages(state: State) {
     cursors,
     limit,
     round,
-    search: (text: string) => setPosition({ prefix: text, cursors: [], delayMs: typingMs }),
-    turnTo: (next: readonly string[]) => setPosition({ prefix, cursors: next, delayMs: 0 }),
+    search: (text: string) => moveTo({ prefix: text, cursors: [] }, typingMs),
+    turnTo: (next: readonly string[]) => moveTo({ prefix, cursors: next }, 0),
     refresh,
   };
 }
@@ -82,14 +87,10 @@ export function useListing(query: KeyQuery | null, round: number, delayMs: numbe
 
 async function fetchListing(query: KeyQuery, signal: AbortSignal): Promise<KeyListing> {
   try {
-    const response = await fetch(`/keys?token=${location.hash.slice(1)}`, {
-      method: 'POST',
-      body: JSON.stringify(query),
-      signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
-    });
-    const body = await response.json();
-    return response.ok ? body : { error: body.json.error.message };
-  } catch {
-    return { error: 'the server of this page does not respond' };
+    const patience = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
+    const body = (await post('/keys', query, patience)) as KeyListing & { json?: { error: Error } };
+    return body.json === undefined ? body : { error: body.json.error.message };
+  } catch (cause) {
+    return { error: errorMessage(cause) };
   }
 }

@@ -1,7 +1,7 @@
 // The table of keys, with its prefix search and its pages. If the stored keys are not known, as in a recorded
 // run or an outage, it lists the keys that the events mention.
 
-import type { ListedKey } from '../../../../core/model/key-listing.ts';
+import { formatTimeLeft, type ListedKey } from '../../../../core/model/key-listing.ts';
 import { shortText } from '../../../../timeline/replica-event.ts';
 import type { State } from '../state/shown-state.ts';
 import type { KeyPages } from './key-queries.ts';
@@ -139,8 +139,5 @@ function Cells({ row, hasExpiry }: { readonly row: ListedKey; readonly hasExpiry
 
 function formatExpiry(expiresAt: number | null): string {
   if (expiresAt === null) return 'never';
-  const seconds = Math.ceil((expiresAt - Date.now()) / 1000);
-  for (const [unit, length] of Object.entries({ d: 86_400, h: 3600, m: 60 }))
-    if (seconds >= 2 * length) return `in ${Math.round(seconds / length)}${unit}`;
-  return seconds > 0 ? `in ${seconds}s` : 'expired';
+  return expiresAt > Date.now() ? `in ${formatTimeLeft(expiresAt - Date.now())}` : 'expired';
 }

@@ -56,7 +56,8 @@ export function KeysPanel(props: {
           }}
         />
       </label>
-      {run !== null && (
+      {/* Without buttons, the form stays only so that typed text can still be copied. */}
+      {(run !== null || state.keyInputs.findDraft(key, null) !== null) && (
         <KeyForm state={state} clusterState={clusterState} pages={pages} run={run} />
       )}
       {key === '' ? (

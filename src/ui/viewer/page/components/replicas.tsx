@@ -1,7 +1,12 @@
 // What each replica holds of a key: one row for each, with its value and the end of its log. Entries with
 // the same index are in one column, as in figure 7 of the Raft paper.
 
-import type { LoggedEntry, ReplicaState, TextValue } from '../../../../core/model/replica-view.ts';
+import {
+  type LoggedEntry,
+  type ReplicaState,
+  refusedWrite,
+  type TextValue,
+} from '../../../../core/model/replica-view.ts';
 import type { ClusterState } from '../../../../timeline/cluster-state.ts';
 import {
   changeText,
@@ -217,7 +222,7 @@ function Entry(props: {
   const isOwn = entry.key === keyText;
   return (
     <div
-      class={`entry ${status} term-${term % termColors}`}
+      class={`entry ${status} term-${term % termColors}${entry.what === refusedWrite ? ' refused' : ''}`}
       role="img"
       aria-label={label}
       title={label}

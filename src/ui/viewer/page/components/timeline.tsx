@@ -7,7 +7,7 @@
 
 import { timeText } from '../descriptions.ts';
 import { roundMax, type Tick } from '../layout/ticks.ts';
-import type { Band } from '../state/bands.ts';
+import { type Band, bandsIn, sharedRow } from '../state/bands.ts';
 import type { Range } from '../state/playhead.ts';
 import type { Series } from '../state/rates.ts';
 import type { State } from '../state/shown-state.ts';
@@ -17,16 +17,23 @@ interface TracksProps {
   readonly window: Range;
   readonly ticks: readonly Tick[];
   readonly bands: readonly Band[];
+  readonly gaps: readonly Range[];
   /** The data of the charts, or null to hide them. */
   readonly series: Series | null;
 }
 
-export function Tracks({ window, ticks, bands, series }: TracksProps) {
-  const visible = bands.filter(
-    ({ start, end }) => start < window.end && (end ?? window.end) > window.start,
-  );
+export function Tracks({ window, ticks, bands, gaps, series }: TracksProps) {
+  const visible = mergeShared(bandsIn(bands, window));
   return (
     <>
+      {gaps.map(({ start, end }) => (
+        <i
+          key={end}
+          class="gap"
+          title="dsys was not watching, so events are missing"
+          style={between(shareIn(window, start), shareIn(window, end))}
+        />
+      ))}
       {ticks.map(({ share, text }) => (
         <i key={text} class="grid" style={{ left: `${100 * share}%` }} />
       ))}
@@ -36,7 +43,7 @@ export function Tracks({ window, ticks, bands, series }: TracksProps) {
             key={`${band.start} ${band.label}`}
             band={band}
             window={window}
-            row={visible.filter(({ row, isStacked }) => row === band.row && !isStacked)}
+            row={visible.filter(({ row }) => row === band.row)}
           />
         ))}
       </ul>
@@ -44,6 +51,29 @@ export function Tracks({ window, ticks, bands, series }: TracksProps) {
       <TimeAxis ticks={ticks} />
     </>
   );
+}
+
+/** Turns the bands that overlap in the last row into one, which names them all. */
+function mergeShared(bands: readonly Band[]): readonly Band[] {
+  const merged: Band[] = [];
+  for (const band of bands.filter(({ row }) => row === sharedRow)) {
+    const last = merged.at(-1);
+    if (last === undefined || (last.end !== null && last.end <= band.start)) {
+      merged.push(band);
+      continue;
+    }
+    const end = last.end === null || band.end === null ? null : Math.max(last.end, band.end);
+    merged.splice(-1, 1, { ...last, end, label: `${last.label}; ${band.label}` });
+  }
+  return [...bands.filter(({ row }) => row < sharedRow), ...merged];
+}
+
+function shareIn({ start, end }: Range, t: number): number {
+  return Math.min(1, Math.max(0, (t - start) / (end - start)));
+}
+
+function between(from: number, to: number) {
+  return { left: `${100 * from}%`, width: `${100 * (to - from)}%` };
 }
 
 export function TimeAxis({ ticks }: { readonly ticks: readonly Tick[] }) {
@@ -92,8 +122,7 @@ function BandMark(props: {
   readonly window: Range;
 }) {
   const { band, row, window } = props;
-  const shareOf = (t: number): number =>
-    Math.min(1, Math.max(0, (t - window.start) / (window.end - window.start)));
+  const shareOf = (t: number): number => shareIn(window, t);
   const startOf = (at: number): number => shareOf(row[at]?.start ?? window.end);
   // Two neighbors share their space evenly, but each keeps the space above its own bar.
   const borderBefore = (at: number): number => {
@@ -105,11 +134,10 @@ function BandMark(props: {
   const from = shareOf(band.start);
   const left = borderBefore(row.indexOf(band));
   const right = borderBefore(row.indexOf(band) + 1);
-  const between = (a: number, b: number) => ({ left: `${100 * a}%`, width: `${100 * (b - a)}%` });
   return (
-    <li class={`row${band.row}`} title={band.label}>
+    <li style={{ '--row': band.row }} title={band.label}>
       <i class="duration" style={between(from, shareOf(band.end ?? window.end))} />
-      {!band.isStacked && right - left > labelShareMin && (
+      {right - left > labelShareMin && (
         <p style={{ ...between(left, right), '--indent': (from - left) / (right - left) }}>
           <span>{band.label}</span>
         </p>

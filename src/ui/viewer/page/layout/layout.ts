@@ -127,7 +127,7 @@ function placeNodes(
   const labeledAbove = new Set<string>();
   for (const { nodes, box } of sides) {
     // Leave room for the longest caption. Wrapping leaves the end of each line empty.
-    const lines = Math.ceil((6.4 * (70 + nameLength)) / Math.max(40, box.width - 45));
+    const lines = Math.ceil((6.4 * (90 + nameLength)) / Math.max(40, box.width - 45));
     const room = inset(box, margin + (sides.length > 1 ? lines * captionLineHeight : 0));
     if (room.width < cell.width || room.height < cell.height) return null;
     const centersIn = (shape: Shape) => cellCenters(shape, nodes.length, room, cell);

@@ -1,7 +1,9 @@
-// Faults and failed nodes as intervals of time, in rows that do not overlap.
+// Faults and failed nodes as intervals of time, in rows that do not overlap. If there are too many at once,
+// the others share a last row.
 
 import type { NodeCondition, TimelineEvent } from '../../../../timeline/event.ts';
 import { faultText, isImpliedByCondition, stepText } from '../../../../timeline/format-event.ts';
+import type { Range } from './playhead.ts';
 
 export interface Band {
   readonly label: string;
@@ -10,13 +12,15 @@ export interface Band {
   end: number | null;
   /** The band's row, counted from 0. */
   readonly row: number;
-  /** True if all rows were in use, so this band covers another. */
-  readonly isStacked: boolean;
 }
 
 const bandsMax = 400;
-const rowsMax = 3;
+export const sharedRow = 4;
 const wellConditions: readonly NodeCondition[] = ['up', 'starting', 'removed'];
+
+export function bandsIn(bands: readonly Band[], window: Range): readonly Band[] {
+  return bands.filter(({ start, end }) => start < window.end && (end ?? window.end) > window.start);
+}
 
 export class Bands {
   all: Band[] = [];
@@ -48,14 +52,9 @@ export class Bands {
 
   #start(key: string, start: number, label: string): void {
     const used = new Set([...this.#open.values()].map(({ row }) => row));
-    const free = [0, 1, 2].find((row) => !used.has(row));
-    const band = {
-      label,
-      start,
-      end: null,
-      row: free ?? rowsMax - 1,
-      isStacked: free === undefined,
-    };
+    let row = 0;
+    while (row < sharedRow && used.has(row)) row += 1;
+    const band = { label, start, end: null, row };
     this.#open.set(key, band);
     this.all = [...this.all.slice(1 - bandsMax), band];
   }

@@ -5,8 +5,9 @@
 //   │ state, events   │ state, events   │ state, events   … │ ◄── add
 
 import { firstWhere } from '../../../../core/model/binary-search.ts';
-import { ClusterState } from '../../../../timeline/cluster-state.ts';
+import { ClusterState, outdatesHealth } from '../../../../timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../../../timeline/event.ts';
+import type { HealthEvent } from '../../../../timeline/status-events.ts';
 
 interface Segment {
   readonly start: ClusterState;
@@ -23,6 +24,9 @@ export interface EventStoreLimits {
 }
 
 const defaults: EventStoreLimits = { segmentEvents: 2000, eventsMax: 500_000, segmentsMax: 300 };
+
+/** How long the next status may take, even if some nodes do not respond. */
+const statusMsMax = 5000;
 
 const frequent: ReadonlySet<TimelineEvent['kind']> = new Set([
   'message',
@@ -81,6 +85,18 @@ export class EventStore {
       clusterState.apply(event);
     }
     return clusterState;
+  }
+
+  /**
+   * The health at a moment right after a change, which the next status reports. Null if the cluster has
+   * changed again before that.
+   */
+  healthAfter(t: number): HealthEvent | null {
+    for (const event of this.between(t, t + statusMsMax)) {
+      if (event.kind === 'health') return event;
+      if (outdatesHealth(event)) break;
+    }
+    return null;
   }
 
   /** Events after `from`, up to `to`, oldest first. */

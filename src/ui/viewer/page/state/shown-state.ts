@@ -2,7 +2,7 @@
 // knows nothing of the browser, so tests can use it.
 
 import type { RateEvent } from '../../../../database/events/node-events.ts';
-import type { ClusterState } from '../../../../timeline/cluster-state.ts';
+import { ClusterState } from '../../../../timeline/cluster-state.ts';
 import { Diagram, type Row, type RowKind } from '../../../../timeline/diagram.ts';
 import type { PassageEvent, TimelineEvent, VerdictEvent } from '../../../../timeline/event.ts';
 import { causeOf, hasCause } from '../../../../timeline/explain/cause.ts';
@@ -11,6 +11,7 @@ import { EventFormatter, type EventLine } from '../../../../timeline/format-even
 import type { Passage, TitlePassage } from '../../../../timeline/passage.ts';
 import { Bands } from './bands.ts';
 import { EventStore } from './event-store.ts';
+import { KeyInputs } from './key-inputs.ts';
 import { partitionOfKey } from './key-partition.ts';
 import { Playhead, type Range } from './playhead.ts';
 import { Rates } from './rates.ts';
@@ -18,17 +19,11 @@ import { ReplicaHistory } from './replica-history.ts';
 import { RowList } from './row-list.ts';
 import { Transactions } from './transactions.ts';
 
-type Connection = 'connecting' | 'open' | 'lost' | 'refused' | 'complete';
+type Connection = 'connecting' | 'open' | 'silent' | 'lost' | 'refused' | 'complete';
+/** Why the state of the cluster is unknown at some moment. */
+export type Unknown = 'unobserved' | 'disconnected' | 'removed';
 export type Tab = 'story' | 'details' | 'events' | 'nodes' | 'keys' | 'faults';
 export type View = 'cluster' | 'data' | 'sequence';
-
-/** A value that the user has typed and not yet written. */
-export interface Draft {
-  readonly key: string;
-  readonly text: string;
-  /** The version that the form showed when the user began to type; 0 if it showed none. */
-  readonly version: number;
-}
 
 const liveWindowMs = 120_000;
 const liveWindowMsMin = 20_000;
@@ -42,6 +37,8 @@ interface StateOptions {
   readonly now: () => number;
   /** Play a finished run when it opens? */
   readonly autoplay: boolean;
+  /** True if the server runs commands on a cluster. */
+  readonly canRun?: boolean;
 }
 
 export class State {
@@ -61,6 +58,10 @@ export class State {
   cause: Cause | null = null;
   /** True if the health is known for any moment. */
   hasHealth = false;
+  /** The times at which nobody watched the cluster. The last one ends at infinity until dsys has caught up. */
+  gaps: Range[] = [];
+  isRemoved = false;
+  timeJumps = 0;
   connection: Connection = 'connecting';
   /** Changes with every batch of events. */
   version = 0;
@@ -71,10 +72,11 @@ export class State {
   tab: Tab = 'events';
   selected: string | null = null;
   key = '';
-  draft: Draft | null = null;
+  readonly keyInputs = new KeyInputs();
   readonly #options: StateOptions;
   readonly #rowList = new RowList();
-  #liveEnd = 0;
+  /** When the server last responded, in milliseconds since the epoch. */
+  #heardAt = 0;
   #formatter = new EventFormatter();
   #windowEnd = 0;
 
@@ -93,6 +95,8 @@ export class State {
     this.diagram = new Diagram();
     this.transactions = new Transactions();
     this.verdict = null;
+    this.gaps = [];
+    this.isRemoved = false;
     this.#formatter = new EventFormatter();
     this.version += 1;
   }
@@ -106,11 +110,17 @@ export class State {
     if (this.story !== story) this.#beginLesson();
   }
 
+  /** Called with the outcome of every request for events. */
+  become(connection: Connection): void {
+    if (connection !== this.connection) this.version += 1;
+    this.connection = connection;
+    if (this.isConnected) this.#heardAt = this.#options.now();
+  }
+
   /** Marks that no more events will come. A failed run opens at its violation. */
   complete(): void {
     const { verdict, diagram, eventStore } = this;
-    this.connection = 'complete';
-    this.version += 1;
+    this.become('complete');
     if (!this.hasNodes || eventStore.latest.opening?.programs !== undefined) this.show('sequence');
     const stateAt = (t: number) => eventStore.clusterStateAt(t);
     const run = { rows: diagram.rows, stateAt, groupOf: partitionOfKey };
@@ -138,9 +148,19 @@ export class State {
     return this.eventStore.latest.partitions.size > 0;
   }
 
+  /** True if the page would hear of a change in the cluster. */
+  get isConnected(): boolean {
+    return this.connection === 'open' && !this.isRemoved && !this.#isCatchingUp;
+  }
+
   /** True if the page shows what a running cluster is doing now. */
   get isPresent(): boolean {
-    return this.isLive && this.connection === 'open' && this.playhead.isFollowing;
+    return this.isLive && this.isConnected && this.playhead.isFollowing;
+  }
+
+  /** A command acts on the present, so no other state has buttons. */
+  get canRun(): boolean {
+    return this.#options.canRun === true && this.isPresent && !this.isAsking;
   }
 
   /** True if the page of a running cluster is paused, or plays an earlier moment. */
@@ -148,9 +168,37 @@ export class State {
     return this.isLive && !this.playhead.isFollowing;
   }
 
-  /** The cluster at the moment of the playhead. */
+  /** Why the state at the playhead is unknown, or null if it is known. */
+  get unknown(): Unknown | null {
+    if (!this.isLive || !this.playhead.isFollowing) return this.#gap ? 'unobserved' : null;
+    if (this.isRemoved) return 'removed';
+    return this.isConnected ? null : 'disconnected';
+  }
+
+  /** The cluster at the moment of the playhead. If that is unknown, it has no nodes and no health. */
   get clusterState(): ClusterState {
-    return this.eventStore.clusterStateAt(this.playhead.t);
+    const { eventStore } = this;
+    if (this.unknown !== null)
+      return Object.assign(new ClusterState(), { opening: eventStore.latest.opening });
+    // The playhead follows a little behind the present, so it may still be in a gap that has just ended.
+    const t = this.#gap?.end ?? this.playhead.t;
+    const clusterState = eventStore.clusterStateAt(t);
+    if (this.hasHealth) clusterState.health ??= eventStore.healthAfter(t);
+    return clusterState;
+  }
+
+  get #isCatchingUp(): boolean {
+    return this.gaps.at(-1)?.end === Number.POSITIVE_INFINITY;
+  }
+
+  #onGap(t: number, phase: 'start' | 'end'): void {
+    const start = this.#isCatchingUp ? this.gaps.pop()?.start : undefined;
+    this.gaps.push({ start: start ?? t, end: phase === 'end' ? t : Number.POSITIVE_INFINITY });
+  }
+
+  get #gap(): Range | undefined {
+    const { t } = this.playhead;
+    return this.gaps.findLast(({ start, end }) => start <= t && t < end);
   }
 
   /** The rows of the sequence diagram that pass the filter. */
@@ -251,8 +299,10 @@ export class State {
     return source !== 'live' && this.connection === 'open';
   }
 
+  /** A test becomes a recorded run when it ends. A cluster does not, because its present is then unknown. */
   get isLive(): boolean {
-    return this.eventStore.latest.opening?.source === 'live' && this.connection !== 'complete';
+    const isOver = this.connection === 'complete' && !this.#options.canRun;
+    return this.eventStore.latest.opening?.source === 'live' && !isOver;
   }
 
   /** The time range of the timeline. For a live cluster, it also grows while nothing happens. */
@@ -260,8 +310,8 @@ export class State {
     const { start, end, latest } = this.eventStore;
     const epochMs = latest.opening?.epochMs ?? null;
     if (!this.isLive || epochMs === null) return { start, end };
-    if (this.connection === 'open') this.#liveEnd = this.#options.now() - epochMs;
-    return { start, end: Math.max(end, this.#liveEnd) };
+    const now = this.isConnected ? this.#options.now() : this.#heardAt;
+    return { start, end: Math.max(end, now - epochMs) };
   }
 
   /** What the timeline shows: everything, or the latest part of a live cluster. */
@@ -300,14 +350,16 @@ export class State {
   }
 
   /**
-   * Sets the initial playhead. It follows a live cluster, and starts a finished run at its first election.
+   * Sets the initial playhead. It follows a live cluster, and starts a finished run at its first election, or
+   * where dsys began to watch.
    */
   #begin(): void {
     if (this.isLive) {
       this.playhead.follow();
       return;
     }
-    this.playhead.t = this.lines.find(({ event }) => isElection(event))?.t ?? this.range.start;
+    const election = this.lines.find(({ event }) => isElection(event));
+    this.playhead.t = this.gaps[0]?.end ?? election?.t ?? this.range.start;
     this.playhead.isPlaying = this.#options.autoplay;
   }
 
@@ -347,6 +399,9 @@ export class State {
     this.transactions.add(event);
     this.eventStore.add(event);
     if (event.kind === 'health') this.hasHealth = true;
+    if (event.kind === 'gap') this.#onGap(event.t, event.phase);
+    if (event.kind === 'removal') this.isRemoved = true;
+    if (event.kind === 'note' && event.isTimeJump) this.timeJumps += 1;
     if (event.kind === 'source') this.sources.set(event.place, event.code);
     if (event.kind === 'passage') this.passages.push(event);
     if (given.kind === 'verdict') this.verdict = given;
