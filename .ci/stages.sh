@@ -27,7 +27,7 @@ more-tools   nightly  the slower tests of postgres, live and launcher
 stalls       nightly  the quick tests, with workers stopped at random moments
 more-seeds   nightly  more new seeds, and known ones that cover every event
 all-mutants  nightly  the simulator or a test finds every mutant
-more-pages   nightly  the page in Chromium: failures, lessons and large runs; the tour in Firefox
+more-pages   nightly  the page in Chromium: failures, lessons and large runs
 more-postgres nightly PostgreSQL 16 to 18 in the simulator
 corpus       nightly  small bugs and their corrected twins, simulated and live
 peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
@@ -308,9 +308,8 @@ stage_more_seeds() {
 }
 
 stage_more_pages() {
-  need chromium firefox-esr
+  need chromium
   vitest test/browser/vitest.config.ts "${page_tests[@]/#/--exclude=}"
-  DSYS_FIREFOX=$(command -v firefox-esr) vitest test/browser/vitest.config.ts test/browser/tour
   bench harness/viewer --rounds 1
 }
 

@@ -17,6 +17,7 @@ import {
   finishedSource,
   pageFlag,
   pageLines,
+  runningSource,
   serveViewer,
   viewerFlags,
   writePage,
@@ -61,12 +62,13 @@ export default class Ui extends DsysCommand<typeof Ui> {
  */
 async function testOf(word: string | undefined) {
   const { findRun, programTests } = await import('../src/harness/runs/stored/runs.ts');
-  const { followRun, isRunning } = await import('../src/harness/runs/stored/run-timeline.ts');
+  const { isRunning } = await import('../src/harness/runs/stored/run-timeline.ts');
   const run = findRun(programTests(), word ?? null);
   if (run === null) return null;
   const isLive = isRunning(run);
-  const source: ViewerSource = { run: null, events: (signal) => followRun(run, signal) };
-  return isLive || !(await hasCluster()) ? { name: run.name, isLive, source } : null;
+  return isLive || !(await hasCluster())
+    ? { name: run.name, isLive, source: runningSource(run) }
+    : null;
 }
 
 async function serveCluster(

@@ -1,9 +1,8 @@
-// Starts the Chromium of this machine, for the benchmark and the tests of the page. If DSYS_FIREFOX is the
-// path of a Firefox, that is started instead, and driven by WebDriver BiDi.
+// Starts the Chromium of this machine, for the benchmark and the tests of the page.
 
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { type Browser, chromium, firefox } from 'playwright-core';
+import { type Browser, chromium } from 'playwright-core';
 
 const names = ['chromium', 'chromium-browser', 'google-chrome'];
 /** Without them, Chromium tries to reach servers of its makers. */
@@ -17,8 +16,6 @@ const offline = [
 ];
 
 export function launch(): Promise<Browser> {
-  const { DSYS_FIREFOX } = process.env;
-  if (DSYS_FIREFOX) return firefox.launch({ channel: 'moz-firefox', executablePath: DSYS_FIREFOX });
   const folders = (process.env.PATH ?? '').split(delimiter);
   const found = folders
     .flatMap((folder) => names.map((name) => join(folder, name)))

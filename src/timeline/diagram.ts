@@ -4,7 +4,7 @@
 import { byNumber } from '../core/model/ids.ts';
 import type { MessageEvent, OperationEvent, RoleEvent } from '../database/events/node-events.ts';
 import { ClusterState } from './cluster-state.ts';
-import type { FaultEvent, TimelineEvent } from './event.ts';
+import type { FaultEvent, TimelineEvent, WitnessOperation } from './event.ts';
 import { allLanes, clientLane, type DiagramStep } from './explain/steps.ts';
 import {
   conditionText,
@@ -16,6 +16,7 @@ import {
 } from './format-event.ts';
 import { summarizeMessage } from './message-summary.ts';
 import { clusterLane, type StepEvent, stateText } from './program-events.ts';
+import { startOf } from './verdict.ts';
 
 export type RowKind = 'message' | 'client' | 'fault' | 'recovery' | 'state' | 'log' | 'failure';
 
@@ -155,6 +156,36 @@ export function rowOfOperation(event: OperationEvent): Row {
   const row = ownRows.get(event) ?? { t: event.t, event, ...operationContent(event) };
   ownRows.set(event, row);
   return row;
+}
+
+/** The rows of an operation's request and response, or else one row for the whole operation. */
+export function rowsOfOperation(operation: WitnessOperation, rows: readonly Row[]): readonly Row[] {
+  const { client, t, outcome, written, returned } = operation;
+  const name = client.replace('client ', 'c');
+  const start = Math.floor(startOf(operation));
+  const near = rows.filter((row) => row.kind === 'client' && row.t >= start && row.t <= t + 1);
+  const exchanges = near
+    .filter(({ event }) => event.kind === 'message' && event.from === name)
+    .map((request) => near.filter((row) => requestOf(row) === requestOf(request)).slice(0, 2));
+  // Also compare the value, because in simulated time a client can make several requests in one
+  // millisecond.
+  const isSame = (exchange: readonly Row[]): boolean =>
+    exchange.some(({ text }) => text.includes(`:${written ?? returned}`));
+  const distanceOf = ([request, response]: readonly Row[]): number =>
+    Math.abs((request?.t ?? 0) - startOf(operation)) +
+    (outcome === 'unknown' ? 0 : Math.abs((response?.t ?? t + 1) - t));
+  const nearest = exchanges.sort((a, b) => distanceOf(a) - distanceOf(b));
+  const exchange = nearest.find(isSame) ?? nearest[0];
+  if (exchange !== undefined) return outcome === 'unknown' ? exchange.slice(0, 1) : exchange;
+  const own = near.find(
+    ({ event }) =>
+      event.kind === 'operation' && event.client === client && Math.abs(event.t - t) < 0.001,
+  );
+  return [own ?? rowOfOperation(operation)];
+}
+
+function requestOf({ event }: Row): number | undefined {
+  return event.kind === 'message' ? event.program?.request : undefined;
 }
 
 const isClient = (name: string): boolean => /^c\d+$/.test(name);

@@ -129,6 +129,13 @@ export interface VerdictEvent extends Moment {
   };
 }
 
+/** What has led to the verdict. It is stored, because a page may get only a part of the other events. */
+export interface CauseEvent extends Moment {
+  readonly kind: 'cause';
+  /** A `Cause` of explain/findings.ts. */
+  readonly json: string;
+}
+
 export interface Clue extends WitnessOperation {
   /**
    * Why the operation matters: it is the lost or repeated write, the last correct read, the first wrong
@@ -152,6 +159,7 @@ export type TimelineEvent =
   | TimelineHeader
   | ConditionEvent
   | GatewayEvent
+  | CauseEvent
   | GapEvent
   | RemovalEvent
   | StatusEvent
@@ -166,6 +174,7 @@ const kinds: Readonly<Record<TimelineEvent['kind'], true>> = {
   opening: true,
   condition: true,
   gateway: true,
+  cause: true,
   gap: true,
   removal: true,
   health: true,

@@ -4,6 +4,7 @@
 import { deflateRawSync } from 'node:zlib';
 import { readBuiltFile } from '../foundation/build.ts';
 import type { TimelineEvent } from './event.ts';
+import { causeEvents } from './explain/cause.ts';
 import { type PageFacts, packEvents } from './packed-events.ts';
 import { startOf } from './verdict.ts';
 
@@ -21,9 +22,10 @@ export function offlinePage(options: {
 }): string {
   const { title } = options;
   const events = options.events.map(asPast);
-  let packed = pack(events);
+  const cause = causeEvents(events);
+  let packed = pack([...events, ...cause]);
   for (const ms of nearMs) {
-    if (packed.length > bytesMax) packed = pack(nearViolation(events, ms));
+    if (packed.length > bytesMax) packed = pack([...nearViolation(events, ms), ...cause]);
   }
   return pageWith({ title, canRun: false, canReply: false, packed });
 }

@@ -146,6 +146,8 @@ it('knows nothing of the time during which its server is suspended, or after its
 it('draws the writes that fail for lack of a quorum', async () => {
   await up('--nodes', '3');
   await open();
+  // Until a node has reported a rate, the page draws single operations instead.
+  await lab.succeed(['put', 'x', '0']);
   await lab.succeed(['kill', 'node1', 'node2']);
   await see('.health', 'unavailable');
   expect((await lab.run(['put', 'x', '1'])).code).not.toBe(0);

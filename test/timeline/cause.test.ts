@@ -1,9 +1,8 @@
 // What is reported as the cause of a violation, and what is left out.
 
 import { describe, expect, it } from 'vitest';
-import { clusterStateAt } from '../../src/timeline/cluster-state.ts';
 import { diagramOf, lossText } from '../../src/timeline/diagram.ts';
-import { causeOf } from '../../src/timeline/explain/cause.ts';
+import { findCause } from '../../src/timeline/explain/cause.ts';
 import { eventOfLogLine } from '../../src/timeline/program-events.ts';
 import { verdictEvent } from '../../src/timeline/verdict.ts';
 import { operationAt, timelineOf, violationOf } from './script.ts';
@@ -25,8 +24,7 @@ function causeWith(lines: string, verdict = lostWrite) {
   const events = timelineOf(
     all.sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10)).join('\n'),
   );
-  const stateAt = (t: number) => clusterStateAt(events, t);
-  const cause = causeOf(verdict, { rows: diagramOf(events).rows, stateAt, groupOf: () => 0 });
+  const cause = findCause([...events, verdict]) ?? expect.unreachable();
   return { ...cause, texts: cause.findings.map(({ text }) => text) };
 }
 
@@ -51,7 +49,7 @@ describe('a lost write', () => {
       'n2 answered read → 7.',
     ]);
     expect(rows.map(({ t }) => t)).toEqual([10, 20, 21, 21, 22, 50, 900, 901]);
-    expect([...failing].map(({ text }) => text)).toEqual(['c2: read', 'c2: read_ok']);
+    expect(failing.map(({ text }) => text)).toEqual(['c2: read', 'c2: read_ok']);
   });
 
   it('does not blame a lost message whose value has arrived later', () => {

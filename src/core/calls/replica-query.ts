@@ -33,7 +33,7 @@ export function viewOfReplica(replica: Replica | undefined, query: ReplicaQuery)
   const from = logIndex(Math.max(1, lastIndex - listedMax + 1));
   const unmerged = journal.pendingOf(key);
   return {
-    ...viewOfRow(journal.read(key, partition), { ...position, voters }, query),
+    ...viewOfRow(journal.read(key, partition, partition.peek(key)), { ...position, voters }, query),
     unmerged: unmerged.slice(-listedMax).map(writeOf),
     unmergedCount: unmerged.length,
     log: replica.raft.entriesBetween(from, lastIndex).map((entry) => {

@@ -160,8 +160,7 @@ export class Journal {
    * The key as this node sees it: the replica's row with the pending writes applied, resolved as
    * the merges will resolve them. A value that is not in the log yet has version.index 0.
    */
-  read(key: string, replica: MergedState): KeyRow | null {
-    const row = replica.read(key);
+  read(key: string, replica: MergedState, row = replica.read(key)): KeyRow | null {
     const overlay = this.#byKey.get(key);
     if (overlay === undefined) return row;
     if (!isSameRow(overlay.row, row)) {

@@ -86,8 +86,7 @@ export class Keys implements KeyView {
     return this.#purgedUpTo;
   }
 
-  get(key: string): KeyRow | null {
-    const item = this.items.get(key);
+  get(key: string, item = this.items.get(key)): KeyRow | null {
     if (item === null || this.siblings.count === 0) return item;
     const row = this.siblings.get(key);
     return row === undefined ? item : { ...item, siblings: row.versions };
@@ -277,6 +276,10 @@ export class Items implements LiveKeys {
 
   get(key: string): ItemRow | null {
     return this.#rows.get(key) ?? this.#take(key);
+  }
+
+  peek(key: string): ItemRow | null {
+    return this.#rows.get(key) ?? this.#stored?.peek(key) ?? null;
   }
 
   isLive(key: string): boolean {

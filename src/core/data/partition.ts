@@ -291,6 +291,14 @@ export class Partition {
     return this.#keys.get(key);
   }
 
+  /**
+   * Reads for an observer, without loading the row. That would change the order of the next snapshot, so a
+   * simulated run would differ from the same run without a page.
+   */
+  peek(key: string): KeyRow | null {
+    return this.#keys.get(key, this.#keys.items.peek(key));
+  }
+
   /** An index at or after the last change of the key. A missing key may have been deleted and purged. */
   lastChangeOf(key: string): LogIndex {
     return this.read(key)?.version.index ?? this.#keys.purgedUpTo;

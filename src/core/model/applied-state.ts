@@ -358,6 +358,8 @@ export interface StoredItems {
   takeTombstones(): readonly ItemRow[];
   /** null when there is no such key or it was already taken. */
   take(key: string): ItemRow | null;
+  /** Returns what `take` would, but leaves it here. */
+  peek(key: string): ItemRow | null;
   /** All keys that were not taken, in any order. */
   takeRest(): readonly ItemRow[];
   /**
@@ -392,8 +394,12 @@ class ItemsInHand implements StoredItems {
     return tombstones;
   }
 
+  peek(key: string): ItemRow | null {
+    return this.#rows.get(key) ?? null;
+  }
+
   take(key: string): ItemRow | null {
-    const row = this.#rows.get(key) ?? null;
+    const row = this.peek(key);
     this.#rows.delete(key);
     if (row !== null && row.value !== null) this.live -= 1;
     return row;

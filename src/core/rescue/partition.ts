@@ -53,6 +53,7 @@ export class RescuedPartition {
     const stored = {
       live: 0,
       take,
+      peek: () => null,
       takeTombstones: () => tombstones,
       keyBytes: 0,
       takeRest: () => [],

@@ -50,6 +50,11 @@ export class EngineItems implements StoredItems, UndecodedItems {
     return number === null || this.#hasFlag(number, taken) ? null : this.#take(number);
   }
 
+  peek(key: string): ItemRow | null {
+    const number = this.#pack.find(key);
+    return number === null || this.#hasFlag(number, taken) ? null : this.#decode(number);
+  }
+
   takeTombstones(): readonly ItemRow[] {
     const numbers = this.#tombstones.filter((number) => !this.#hasFlag(number, taken));
     this.#tombstones = [];
@@ -91,10 +96,15 @@ export class EngineItems implements StoredItems, UndecodedItems {
     }
   }
 
+  #decode(number: number): ItemRow {
+    const row = decodeRow(contentOf(this.#pack.value(number)));
+    assert(row.kind === 'item', () => `a ${row.kind} row is stored as an item`);
+    return row;
+  }
+
   #take(number: number): ItemRow {
     const value = this.#pack.value(number);
-    const row = decodeRow(contentOf(value));
-    assert(row.kind === 'item', () => `a ${row.kind} row is stored as an item`);
+    const row = this.#decode(number);
     if (!this.#hasFlag(number, inDigest)) this.#digest.setKey(row.key, checksumOf(value));
     this.#setFlags(number, taken | inDigest);
     if (!isTombstone(value)) this.#live -= 1;

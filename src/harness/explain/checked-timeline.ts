@@ -6,6 +6,7 @@ import type { Clue, TimelineEvent, WitnessOperation } from '../../timeline/event
 import { operationsOf, withVerdict } from '../../timeline/verdict.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import type { Operation } from '../../verification/checkers/history/history.ts';
+import { isList } from '../../verification/checkers/history/json.ts';
 import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
 import { explainFailedTest } from '../maelstrom/explain/explain.ts';
 import type { FoundHistory } from '../runs/stored/history-file.ts';
@@ -109,8 +110,15 @@ function cluesOf(result: HistoryResult, operations: readonly Operation[]): reado
   return (find?.(witness, operations) ?? []).map(({ operation, text, ...clue }) => ({
     ...witnessOf(operation, []),
     ...clue,
-    text: shortened(text, valueLengthMax),
+    // A clue is about one step of a transaction, but the verdict may name another.
+    ...(!(witness.includes(operation) && hasSeveralSteps(operation)) && {
+      text: shortened(text, valueLengthMax),
+    }),
     // Omit the written value of a transaction, which has several. The clue's text names the one that matters.
     ...(clue.role === 'write' && operation.f === 'txn' && { written: '' }),
   }));
+}
+
+function hasSeveralSteps({ f, input }: Operation): boolean {
+  return f === 'txn' && isList(input) && input.length > 1;
 }

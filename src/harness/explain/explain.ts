@@ -3,16 +3,15 @@
 
 import { advice, argumentError, dsys } from '../../foundation/errors.ts';
 import { clusterNames } from '../../foundation/home/home.ts';
-import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import { clusterStateAt } from '../../timeline/cluster-state.ts';
 import { diagramOf, type Row } from '../../timeline/diagram.ts';
 import type { TimelineEvent, VerdictEvent } from '../../timeline/event.ts';
-import { causeOf, hasCause } from '../../timeline/explain/cause.ts';
+import { findCause } from '../../timeline/explain/cause.ts';
 import type { Explanation } from '../../timeline/explain/explain.ts';
+import type { Cause } from '../../timeline/explain/findings.ts';
 import { explainRequest } from '../../timeline/explain/request.ts';
 import { explainSpread } from '../../timeline/explain/spread.ts';
 import { clientLane, type DiagramStep } from '../../timeline/explain/steps.ts';
-import type { RunDiagram } from '../../timeline/explain/witness.ts';
 import type { Operation } from '../../verification/checkers/history/history.ts';
 import { explainFailedTest } from '../maelstrom/explain/explain.ts';
 import { isClient } from '../maelstrom/protocol.ts';
@@ -38,8 +37,9 @@ export async function explainRun(
   const failedTest = line === undefined ? explainFailedTest(run, { operations, events }) : null;
   if (failedTest !== null) return failedTest;
   const verdict = events.findLast((event) => event.kind === 'verdict');
-  if (line === undefined && verdict !== undefined && hasCause(verdict, recordedRun(events)))
-    return explainViolation(verdict, events);
+  const cause = findCause(events);
+  const violation = verdict && cause && explainViolation(verdict, cause);
+  if (line === undefined && violation) return violation;
   const operation = operations.findLast((each) => each.line <= Number(line));
   const reason = line === undefined ? `${name} has no violation; ` : '';
   if (operation === undefined || operation.line !== Number(line))
@@ -51,19 +51,11 @@ export async function explainRun(
   const isWitness = verdict?.witness.some((each) => each.line === operation.line);
   return merged(
     request,
-    verdict !== undefined && isWitness
-      ? explainViolation(verdict, events)
-      : explainValue(operation, request.began, events),
+    violation && isWitness ? violation : explainValue(operation, request.began, events),
   );
 }
 
-function recordedRun(events: readonly TimelineEvent[]): RunDiagram {
-  const stateAt = (t: number) => clusterStateAt(events, t);
-  return { rows: diagramOf(events).rows, stateAt, groupOf: groupOfKey };
-}
-
-function explainViolation(verdict: VerdictEvent, events: readonly TimelineEvent[]): Explanation {
-  const { findings, rows } = causeOf(verdict, recordedRun(events));
+function explainViolation(verdict: VerdictEvent, { findings, rows }: Cause): Explanation {
   const told = findings.map(({ t, text }) => `At ${(t / 1000).toFixed(3)} s: ${text}`);
   const title = verdict.verdict === 'invalid' ? 'Violation' : 'No verdict';
   return { sentences: [`${title}: ${verdict.why}`, ...told], steps: rows.map(stepOf), began: 0 };

@@ -232,7 +232,7 @@ class Follower {
     const opening = isFirst ? [this.#openingAt(startsAt)] : [];
     const gap = this.#findGap(isFirst ? startsAt : Math.min(startsAt, this.#watchedAt));
     const events = [...opening, ...gap, ...happened].filter((event) => this.#isNews(event));
-    // What a probe has seen before a gap, or before a node or a fault changed, says nothing about the present.
+    // What a probe has seen before a gap, or before a node or a fault changed, is out of date.
     if (gap.length > 0 || events.some(outdatesHealth)) {
       this.#probe = null;
       this.#statusRound = 0;

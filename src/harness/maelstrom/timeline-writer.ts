@@ -14,7 +14,10 @@ import { isClient, type Message } from './protocol.ts';
  * lines still go to the logs.
  */
 const limits = { messages: 250_000, 'log lines': 100_000, 'published states': 100_000 };
-const bodyLengthMax = 240;
+const bodyLengthMax = 4000;
+/** Once the bodies have taken this many characters, only the beginning of each is kept. */
+const bodiesLengthMax = 20_000_000;
+const excerptLength = 240;
 const flushMs = 100;
 
 export class TimelineWriter {
@@ -22,6 +25,7 @@ export class TimelineWriter {
   readonly #counts = { messages: 0, 'log lines': 0, 'published states': 0 };
   readonly #stacks = new WeakMap<Message, Stack>();
   readonly #sources = new Sources();
+  #bodiesLength = 0;
   #flushedAt = Number.NEGATIVE_INFINITY;
 
   constructor(path: string, opening: Pick<TimelineHeader, 'source' | 'cluster' | 'epochMs'>) {
@@ -50,14 +54,17 @@ export class TimelineWriter {
     const { dest: node, body } = message;
     const { type, msg_id: id, in_reply_to: answered, ...fields } = body;
     const request = isClient(from) ? id : isClient(node) ? answered : null;
+    const lengthMax = this.#bodiesLength < bodiesLengthMax ? bodyLengthMax : excerptLength;
+    const text = shortened(JSON.stringify(fields), lengthMax);
+    this.#bodiesLength += text.length;
     const program = {
       sentAt,
       isLost,
-      fields: shortened(JSON.stringify(fields), bodyLengthMax),
+      fields: text,
       ...(typeof request === 'number' && { request }),
       ...this.#withSources(t, this.#stacks.get(message)),
     };
-    const what = typeof type === 'string' ? shortened(type, bodyLengthMax) : 'message';
+    const what = typeof type === 'string' ? shortened(type, excerptLength) : 'message';
     const unknown = { group: null, index: null, term: null, transaction: null };
     this.add({ t, kind: 'message', node, from, what, ...unknown, program });
   }

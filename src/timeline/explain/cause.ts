@@ -6,8 +6,9 @@
 //
 // A run without recorded messages is explained by violation.ts or, if it has no verdict, by undecided.ts.
 
-import type { Row } from '../diagram.ts';
-import type { VerdictEvent, WitnessOperation } from '../event.ts';
+import { clusterStateAt } from '../cluster-state.ts';
+import { diagramOf, type Row, rowsOfOperation } from '../diagram.ts';
+import type { CauseEvent, TimelineEvent, VerdictEvent, WitnessOperation } from '../event.ts';
 import { withConnection } from '../program-events.ts';
 import { lastOf, missedWriteOf, startOf } from '../verdict.ts';
 import { explainCrash } from './crash.ts';
@@ -18,7 +19,7 @@ import { explainSpread } from './spread.ts';
 import { allLanes } from './steps.ts';
 import { causeOfUndecided } from './undecided.ts';
 import { causeInOperations } from './violation.ts';
-import { explainOperation, groupOf, type RunDiagram, rowsOfOperation } from './witness.ts';
+import { explainOperation, groupOf, type RunDiagram } from './witness.ts';
 
 /**
  * A protocol or invariant violation has no witness operations, so this many rows before it are shown
@@ -26,14 +27,26 @@ import { explainOperation, groupOf, type RunDiagram, rowsOfOperation } from './w
  */
 const endingRows = 12;
 
-/** True if `causeOf` has something to say. */
-export function hasCause({ verdict, t, explanation }: VerdictEvent, run: RunDiagram): boolean {
-  if (explanation !== undefined) return true;
-  if (verdict !== 'unknown') return verdict === 'invalid';
-  return hasOnlyOperations(run) && run.stateAt(t).nodes.size > 0;
+/** Returns null if the timeline has no verdict, or one about which there is nothing to say. */
+export function findCause(events: readonly TimelineEvent[]): Cause | null {
+  const verdict = events.findLast((event) => event.kind === 'verdict');
+  if (verdict === undefined) return null;
+  const { verdict: word, t, explanation } = verdict;
+  if (word === 'valid' && explanation === undefined) return null;
+  const run = { rows: diagramOf(events).rows, stateAt: (t: number) => clusterStateAt(events, t) };
+  const hasClues =
+    explanation !== undefined || (hasOnlyOperations(run) && run.stateAt(t).nodes.size > 0);
+  return word === 'invalid' || hasClues ? causeOf(verdict, run) : null;
 }
 
-export function causeOf(verdict: VerdictEvent, run: RunDiagram): Cause {
+/** Returns the event that gives a page the cause, if there is one. */
+export function causeEvents(events: readonly TimelineEvent[]): readonly CauseEvent[] {
+  const cause = findCause(events);
+  const t = events.at(-1)?.t ?? 0;
+  return cause === null ? [] : [{ t, kind: 'cause', json: JSON.stringify(cause) }];
+}
+
+function causeOf(verdict: VerdictEvent, run: RunDiagram): Cause {
   if (verdict.explanation !== undefined)
     return causeOfFailedTest(verdict.t, verdict.explanation, run);
   if (run.stateAt(verdict.t).opening?.programs !== undefined) return causeInSteps(run.rows);
@@ -56,7 +69,7 @@ function causeOfFailedTest(
   const named = run.rows.filter((row) => times.includes(row.t));
   const rows = named.length > 0 ? named : run.rows.slice(-endingRows);
   const findings = sentences.map((text) => summaryAt(t, text.trim()));
-  return { findings, rows, failing: new Set(), outages: [] };
+  return { findings, rows, failing: [], outages: [] };
 }
 
 const lockWaitsMax = 4;
@@ -81,7 +94,7 @@ function causeInSteps(all: readonly Row[]): Cause {
   return {
     findings: hasFaults ? findings : [noFault(findings[0]?.t ?? 0), ...findings],
     rows,
-    failing: new Set(rows.filter(({ kind }) => kind === 'failure')),
+    failing: rows.filter(({ kind }) => kind === 'failure'),
     outages: [],
   };
 }
@@ -141,11 +154,10 @@ function causeInCluster({ witness, t }: VerdictEvent, run: RunDiagram): Cause {
     ...outages.flatMap(({ end }) => (end !== null && end.t <= t ? [end] : [])),
     ...(witness.length === 0 ? (crash?.rows ?? past.slice(-endingRows)) : []),
   ];
-  const failing = new Set(
+  const failing =
     last === undefined
       ? findings.flatMap(({ row, tone }) => (tone === 'failure' && row ? [row] : []))
-      : rowsOfOperation(last, run.rows),
-  );
+      : rowsOfOperation(last, run.rows);
   return { ...inOrder(findings, rows, run.rows), failing, outages };
 }
 

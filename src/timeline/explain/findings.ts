@@ -9,7 +9,7 @@ export interface Cause {
   /** The part of the diagram that shows them. */
   readonly rows: readonly Row[];
   /** The rows that belong to the failed operation or step. */
-  readonly failing: ReadonlySet<Row>;
+  readonly failing: readonly Row[];
   /** The faults among the findings. Faults that are steps of a simulated program are not included. */
   readonly outages: readonly Outage[];
 }
@@ -45,5 +45,20 @@ export function inOrder(
   return {
     findings: findings.toSorted((a, b) => a.t - b.t || positionOf(a.row) - positionOf(b.row)),
     rows: [...new Set(rows)].sort((a, b) => a.t - b.t || positionOf(a) - positionOf(b)),
+  };
+}
+
+/** Reads a stored cause. Its rows become those of the diagram, where that has them. */
+export function parseCause(json: string, diagram: readonly Row[]): Cause {
+  const stored: Cause = JSON.parse(json);
+  const nameOf = ({ t, from, to, text }: Row) => [Math.round(t * 1000), from, to, text].join('\n');
+  const rows = new Map(stored.rows.map((row) => [nameOf(row), row]));
+  for (const row of diagram) if (rows.has(nameOf(row))) rows.set(nameOf(row), row);
+  const own = (row: Row): Row => rows.get(nameOf(row)) ?? row;
+  return {
+    findings: stored.findings.map((each) => ({ ...each, row: each.row && own(each.row) })),
+    rows: [...rows.values()],
+    failing: stored.failing.map(own),
+    outages: stored.outages.map(({ start, end }) => ({ start: own(start), end: end && own(end) })),
   };
 }

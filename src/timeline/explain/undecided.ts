@@ -54,7 +54,7 @@ export function causeOfUndecided({ t }: VerdictEvent, run: RunDiagram): Cause {
       [own.findLast(hasSucceeded) ?? [], own.slice(-1)].flat(),
     ),
   ];
-  const failing = new Set(findings.flatMap(({ row, tone }) => (tone === 'failure' && row) || []));
+  const failing = findings.flatMap(({ row, tone }) => (tone === 'failure' && row) || []);
   return { ...inOrder(findings, rows, run.rows), failing, outages };
 }
 

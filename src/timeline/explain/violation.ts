@@ -1,24 +1,21 @@
 // Finds what led to a violation in a run whose messages are not recorded, such as one on real servers. It
 // begins at the operations of the violation, and adds the faults and the changes of the leader around them.
 
-import type { Row } from '../diagram.ts';
+import { type Row, rowsOfOperation } from '../diagram.ts';
 import type { VerdictEvent } from '../event.ts';
 import { lastOf, missedWriteOf, operationsOf, startOf } from '../verdict.ts';
 import { type Cause, type Finding, findingAt, inOrder, noFault, summaryAt } from './findings.ts';
 import { leaderFindings } from './leadership.ts';
 import { outagesIn, outageText } from './outages.ts';
 import { type Suspects, suspectsAmong, type Told } from './suspects.ts';
-import { explainOperation, groupOf, type RunDiagram, rowsOfOperation } from './witness.ts';
-
-/** If a witness has more operations than this, such as a long cycle, only its two ends are described. */
-const toldMax = 5;
+import { explainOperation, groupOf, type RunDiagram } from './witness.ts';
 
 export function causeInOperations(verdict: VerdictEvent, run: RunDiagram): Cause {
   const operations: readonly Told[] = operationsOf(verdict);
   const last = lastOf(verdict.witness);
   const group = groupOf(last, run);
   const isFailing = ({ line, role }: Told): boolean => line === last?.line || role === 'wrong';
-  const told = (operations.length <= toldMax ? operations : endsOf(operations)).flatMap((each) => {
+  const told = operations.flatMap((each) => {
     const tone = isFailing(each) ? 'failure' : 'plain';
     const { findings } = explainOperation(each, run, { group, tone });
     return findings.map((finding, at) =>
@@ -46,13 +43,8 @@ export function causeInOperations(verdict: VerdictEvent, run: RunDiagram): Cause
     ...operations.flatMap((each) => rowsOfOperation(each, run.rows)),
     ...outages.flatMap(({ end }) => (end !== null && end.t <= verdict.t ? [end] : [])),
   ];
-  const failing = new Set(last === undefined ? [] : rowsOfOperation(last, run.rows));
+  const failing = last === undefined ? [] : rowsOfOperation(last, run.rows);
   return { ...inOrder(findings, rows, run.rows), failing, outages };
-}
-
-function endsOf(operations: readonly Told[]): readonly Told[] {
-  const last = lastOf(operations);
-  return operations.filter((each, at) => at === 0 || each === last || each.role !== undefined);
 }
 
 function withRemark(finding: Finding, { remark, why }: Told): Finding {

@@ -1,11 +1,11 @@
 // Finds an operation of a violation in the diagram, and describes the state of the node that handled it.
 
+import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import type { ClusterState } from '../cluster-state.ts';
-import { type Row, rowOfOperation } from '../diagram.ts';
+import { type Row, rowOfOperation, rowsOfOperation } from '../diagram.ts';
 import type { WitnessOperation } from '../event.ts';
 import { operationText } from '../format-event.ts';
 import { stateText } from '../program-events.ts';
-import { startOf } from '../verdict.ts';
 import { type Finding, findingAt } from './findings.ts';
 import { outagesIn } from './outages.ts';
 import { namesOf } from './spread.ts';
@@ -13,8 +13,6 @@ import { namesOf } from './spread.ts';
 export interface RunDiagram {
   readonly rows: readonly Row[];
   stateAt(t: number): ClusterState;
-  /** The Raft group of a key of the store. */
-  groupOf(key: string, partitions: number): number;
 }
 
 /** The Raft group whose leaders concern the operation. */
@@ -22,37 +20,7 @@ export function groupOf(operation: WitnessOperation | undefined, run: RunDiagram
   const [key] = operation?.keys ?? [];
   const { partitions = 0, consensus } = run.stateAt(operation?.t ?? 0).opening ?? {};
   const isPartitioned = key !== undefined && partitions > 0 && consensus !== 'pbft';
-  return isPartitioned ? run.groupOf(key, partitions) : 0;
-}
-
-/** The rows of an operation's request and response, or else one row for the whole operation. */
-export function rowsOfOperation(operation: WitnessOperation, rows: readonly Row[]): readonly Row[] {
-  const { client, t, outcome, written, returned } = operation;
-  const name = client.replace('client ', 'c');
-  const start = Math.floor(startOf(operation));
-  const near = rows.filter((row) => row.kind === 'client' && row.t >= start && row.t <= t + 1);
-  const exchanges = near
-    .filter(({ event }) => event.kind === 'message' && event.from === name)
-    .map((request) => near.filter((row) => requestOf(row) === requestOf(request)).slice(0, 2));
-  // Also compare the value, because in simulated time a client can make several requests in one
-  // millisecond.
-  const isSame = (exchange: readonly Row[]): boolean =>
-    exchange.some(({ text }) => text.includes(`:${written ?? returned}`));
-  const distanceOf = ([request, response]: readonly Row[]): number =>
-    Math.abs((request?.t ?? 0) - startOf(operation)) +
-    (outcome === 'unknown' ? 0 : Math.abs((response?.t ?? t + 1) - t));
-  const nearest = exchanges.sort((a, b) => distanceOf(a) - distanceOf(b));
-  const exchange = nearest.find(isSame) ?? nearest[0];
-  if (exchange !== undefined) return outcome === 'unknown' ? exchange.slice(0, 1) : exchange;
-  const own = near.find(
-    ({ event }) =>
-      event.kind === 'operation' && event.client === client && Math.abs(event.t - t) < 0.001,
-  );
-  return [own ?? rowOfOperation(operation)];
-}
-
-function requestOf({ event }: Row): number | undefined {
-  return event.kind === 'message' ? event.program?.request : undefined;
+  return isPartitioned ? groupOfKey(key, partitions) : 0;
 }
 
 interface Situation {
@@ -72,7 +40,8 @@ export function explainOperation(
   const { node, client, outcome, written } = operation;
   const [first = rowOfOperation(operation), last = first] = rowsOfOperation(operation, run.rows);
   const what = operationText(operation);
-  if (node === null) return { findings: [findingAt(last, `${client}: ${what}`, tone)], states: [] };
+  if (node === null)
+    return { findings: [findingAt(last, `${client}: ${what}.`, tone)], states: [] };
   const [before, after] = [first, last].map((row) => situationAt(row, node, run, group)) as [
     Situation,
     Situation,
@@ -127,5 +96,6 @@ function reportedRole(
 ): string {
   const replica = nodes.get(node)?.replicas.get(group);
   if (replica === undefined) return '';
-  return `${words[replica.role]}${isForeign ? '' : `, ${words.term} ${replica.term}`}`;
+  const where = group === 0 ? '' : ` of partition ${group}`;
+  return `${words[replica.role]}${where}${isForeign ? '' : `, ${words.term} ${replica.term}`}`;
 }

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { writeGivenFile } from '../../foundation/atomic-files.ts';
 import { usageError } from '../../foundation/errors.ts';
 import { whyUnwritable } from '../../foundation/writable.ts';
+import type { Run } from '../../harness/runs/stored/runs.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import type { Viewer, ViewerSource } from '../viewer/server.ts';
 import { Flags } from './command.ts';
@@ -78,7 +79,23 @@ export function finishedSource(events: readonly TimelineEvent[]): ViewerSource {
   return {
     run: null,
     async *events() {
-      yield events;
+      const { causeEvents } = await import('../../timeline/explain/cause.ts');
+      yield [...events, ...causeEvents(events)];
+    },
+  };
+}
+
+/** A test while it runs. Its cause is that of the stored run, which has more than the timeline. */
+export function runningSource(run: Run): ViewerSource {
+  return {
+    run: null,
+    async *events(signal) {
+      const { followRun } = await import('../../harness/runs/stored/run-timeline.ts');
+      const { historyOf } = await import('../../harness/runs/stored/history-file.ts');
+      const { explainedTimeline } = await import('../../harness/explain/checked-timeline.ts');
+      const { causeEvents } = await import('../../timeline/explain/cause.ts');
+      yield* followRun(run, signal);
+      if (!signal.aborted) yield causeEvents(explainedTimeline(historyOf(run)));
     },
   };
 }

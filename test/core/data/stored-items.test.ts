@@ -3,6 +3,8 @@
 
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { viewOfReplica } from '../../../src/core/calls/replica-query.ts';
+import { Journal } from '../../../src/core/data/journal.ts';
 import type { Partition } from '../../../src/core/data/partition.ts';
 import {
   type ItemRow,
@@ -10,7 +12,8 @@ import {
   type StateRow,
   type StoredItems,
 } from '../../../src/core/model/applied-state.ts';
-import { nodeId } from '../../../src/core/model/ids.ts';
+import { groupId, nodeId, type Origin } from '../../../src/core/model/ids.ts';
+import type { Replica } from '../../../src/core/replicas/replica.ts';
 import {
   at,
   del,
@@ -51,6 +54,10 @@ class StoredRows implements StoredItems {
 
   takeTombstones(): readonly ItemRow[] {
     return this.#take(this.#items.takeTombstones());
+  }
+
+  peek(key: string): ItemRow | null {
+    return this.#items.peek(key);
   }
 
   take(key: string): ItemRow | null {
@@ -250,6 +257,33 @@ describe('a partition whose items are in storage', () => {
     const { entries } = partition.scan({ prefix: '', after: null, limit: 10 });
     expect(entries.map(({ key }) => key)).toEqual(['a', 'b', 'c', 'd', 'e', 'new']);
     expect([partition.keys, stored.taken]).toEqual([6, 6]);
+  });
+
+  it('loads nothing for the view of a replica, which must not change a simulated run', () => {
+    const script = new Script(newPartition(bounds));
+    for (const key of keys) script.write(put(key, `first ${key}`));
+    script.write(del('a'));
+    const rows = rowsOf(script.partition);
+    const stored = new StoredRows(rows.filter(isItem));
+    const partition = newPartition();
+    partition.restore(
+      rows.filter((row) => !isItem(row)),
+      { changed: false, stored },
+    );
+    const machine = {
+      kind: 'data',
+      partition,
+      journal: new Journal({ origin: 'node1#1' as Origin }),
+    };
+    const raft = { view: () => ({ lastIndex: 0, configuration: {} }), entriesBetween: () => [] };
+    const replica = { machine, raft } as unknown as Replica;
+    const view = viewOfReplica(replica, {
+      kind: 'replica',
+      group: groupId(1),
+      ofKey: 'c',
+      valueBytesMax: 64,
+    });
+    expect([text(view?.value), stored.taken]).toEqual(['first c', 0]);
   });
 
   it('forgets the stored items when it is restored from a snapshot', () => {

@@ -3,9 +3,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { timelineWithResult } from '../../../src/harness/explain/checked-timeline.ts';
-import { clusterStateAt } from '../../../src/timeline/cluster-state.ts';
-import { diagramOf } from '../../../src/timeline/diagram.ts';
-import { causeOf, hasCause } from '../../../src/timeline/explain/cause.ts';
+import { findCause } from '../../../src/timeline/explain/cause.ts';
 import { checkText } from '../../../src/verification/checkers/check.ts';
 import type { Json } from '../../../src/verification/checkers/history/json.ts';
 import {
@@ -87,11 +85,7 @@ function explain(
   if ('kind' in result) throw new Error(`line ${result.line}: expected ${result.expected}`);
   const history = { name: '1-run', text, directory: null };
   const events = timelineWithResult(history, withFindings(result, { doubt }));
-  const stateAt = (t: number) => clusterStateAt(events, t);
-  const run = { rows: diagramOf(events).rows, stateAt, groupOf: () => 0 };
-  const verdict = events.findLast((each) => each.kind === 'verdict');
-  if (verdict === undefined || !hasCause(verdict, run)) return [];
-  return causeOf(verdict, run).findings.map((finding) => finding.text);
+  return findCause(events)?.findings.map((finding) => finding.text) ?? [];
 }
 
 /** `at`: the number of the write at which the flaw acts. */

@@ -83,7 +83,7 @@ describe('offlinePage', () => {
     const kept = left.filter((event): event is OperationEvent => event.kind === 'operation');
     const isKept = (t: number) => kept.some((event) => Math.abs(event.t - t) < 1);
     expect([200, 7000, 14_000, 19_900].map(isKept)).toEqual([true, false, true, false]);
-    expect(left.at(-1)).toMatchObject({ kind: 'verdict', witness });
+    expect(left.slice(-2)).toMatchObject([{ kind: 'verdict', witness }, { kind: 'cause' }]);
   });
 
   it('cannot be ended by the text of an event', () => {

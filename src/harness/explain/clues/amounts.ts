@@ -2,6 +2,7 @@
 // reveal which write is missing or duplicated, so each read is compared with the sums that the writes
 // allow.
 
+import { sum } from '../../../foundation/arrays.ts';
 import type { Operation } from '../../../verification/checkers/history/history.ts';
 import { isMap } from '../../../verification/checkers/history/json.ts';
 import { type FoundClue, placeOf, precedes } from './clues.ts';
@@ -38,6 +39,17 @@ export function amountClues(
 ): readonly FoundClue[] {
   const shown = witness.at(-1);
   if (shown === undefined) return [];
+  // The verdict is about the total, which the reads of a single account would not show.
+  if (
+    isMap(shown.output) &&
+    new Set(witness.filter(({ output }) => isMap(output)).map(totalOf)).size > 1
+  )
+    return witness.map((operation) => ({
+      role: operation === shown ? 'wrong' : 'right',
+      operation,
+      text: readText(operation, undefined),
+      remark: '',
+    }));
   const all = readingsUntil(shown, history);
   const readings = limitToWrongAccount(all);
   // Look for the error only after the last correct read. A wrong read before that one was merely stale.
@@ -117,7 +129,11 @@ function readText(read: Operation, account: string | undefined): string {
   const amounts = amountsIn(read);
   if (amounts.has('')) return `read → ${amounts.get('')}`;
   if (account !== undefined) return `read → ${amounts.get(account)} in account ${account}`;
-  return `read → ${[...amounts.values()].reduce((sum, each) => sum + each, 0)} in all accounts`;
+  return `read → ${totalOf(read)} in all accounts`;
+}
+
+function totalOf(read: Operation): number {
+  return sum([...amountsIn(read).values()]);
 }
 
 /** The reads of the node and the key of `last`, in the order of their responses. */

@@ -17,7 +17,6 @@ import {
   type TestResult,
 } from '../../../harness/maelstrom/test-run.ts';
 import { historyOf } from '../../../harness/runs/stored/history-file.ts';
-import { followRun } from '../../../harness/runs/stored/run-timeline.ts';
 import type { Run } from '../../../harness/runs/stored/runs.ts';
 import { writtenBy } from '../../../harness/runs/stored/verdicts.ts';
 import { type FailureReport, reportOfError } from '../../../verification/artifacts/artifacts.ts';
@@ -30,7 +29,7 @@ import type { ReportingOutput } from '../artifacts.ts';
 import { interruptible, untilAborted } from '../interrupt.ts';
 import { printLines } from '../log-output.ts';
 import { type CommandResult, noOutput, verdictCodes } from '../output.ts';
-import { type PageFlags, pageLines, showViewer, writePage } from '../viewer.ts';
+import { type PageFlags, pageLines, runningSource, showViewer, writePage } from '../viewer.ts';
 
 const logEveryMs = 100;
 
@@ -45,12 +44,7 @@ export function presentTestRun(
     let endLogs = async (): Promise<void> => undefined;
     const onBegin = async (run: Run): Promise<void> => {
       if (flags['log-stderr']) endLogs = printLogs(plan, run);
-      if (flags.ui)
-        viewer = await showViewer(
-          { run: null, events: (end) => followRun(run, end) },
-          flags,
-          output,
-        );
+      if (flags.ui) viewer = await showViewer(runningSource(run), flags, output);
     };
     try {
       const result = await runTest(plan, { signal, progress, onBegin }).finally(() => {

@@ -2,16 +2,19 @@
 
 import { count, listSome, shortened } from '../../../foundation/phrases.ts';
 import type { ClusterState, ObservedNode } from '../../../timeline/cluster-state.ts';
+import type { Row } from '../../../timeline/diagram.ts';
 import type { NodeCondition, TimelineHeader } from '../../../timeline/event.ts';
-import { clientLane } from '../../../timeline/explain/steps.ts';
+import { allLanes, clientLane } from '../../../timeline/explain/steps.ts';
 import { gatewayText, leadersText, listOf } from '../../../timeline/format-event.ts';
 import { dependsOn } from '../../../timeline/placement.ts';
-import { clusterLane, fieldOf } from '../../../timeline/program-events.ts';
+import { clusterLane, fieldOf, withConnection } from '../../../timeline/program-events.ts';
 import { shortText } from '../../../timeline/replica-event.ts';
 import type { PartitionEvent } from '../../../timeline/status-events.ts';
 import { linkStates } from './layout/layout.ts';
 import { controlGroup, hasPartialCopies, type ShownGroup } from './state/shown-group.ts';
-import type { Unknown } from './state/shown-state.ts';
+
+/** Why the state of the cluster is unknown at some moment. */
+export type Unknown = 'unobserved' | 'disconnected' | 'removed';
 
 export const unknownWords: Readonly<Record<Unknown, string>> = {
   unobserved: 'dsys was not watching at this moment, so the state of the nodes is unknown.',
@@ -134,7 +137,7 @@ export function describeNode(
   return `${node.name}: ${facts.filter(Boolean).join(', ') || node.condition}`;
 }
 
-/** Describes a side of a split: its nodes, its leader and, if that is known, the partitions that it serves. */
+/** Describes a side of a split: its nodes, its leader and, if known, the partitions that it serves. */
 export function sideWords(
   nodes: readonly string[],
   clusterState: ClusterState,
@@ -242,4 +245,11 @@ export function visible(text: string): string {
   return text.replace(/[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu, (character) =>
     character === '\t' ? ' ' : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
+}
+
+/** For example `n1 → n2: `. */
+export function placeText({ from, to, connection }: Row): string {
+  if (from === allLanes) return '';
+  const nameOf = (lane: string): string => laneName(withConnection(lane, connection));
+  return `${nameOf(from)}${to === null ? '' : ` → ${nameOf(to)}`}: `;
 }

@@ -3,6 +3,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { neighborsOf } from '../../../../src/harness/maelstrom/workloads.ts';
+import { causeEvents } from '../../../../src/timeline/explain/cause.ts';
 import { placeIntervals } from '../../../../src/ui/viewer/page/layout/intervals.ts';
 import { placesIn } from '../../../../src/ui/viewer/page/layout/topology.ts';
 import { State } from '../../../../src/ui/viewer/page/state/shown-state.ts';
@@ -10,8 +11,8 @@ import { operationAt, timelineOf, violationOf } from '../../../timeline/script.t
 
 function failedRun(): State {
   const state = new State({ now: () => 0, autoplay: true });
-  state.add(
-    timelineOf(`
+  const events = [
+    ...timelineOf(`
       10 split n2 | n1 n3
       20 c1 > n1 write {"value":8}
       20 n1 logs Storing it
@@ -21,10 +22,9 @@ function failedRun(): State {
       30 c2 > n2 read
       31 n2 > c2 read_ok
       99 n3 > n1 ping`),
-  );
-  state.add([
     violationOf(operationAt('n1', 'write 8', [20, 20]), operationAt('n2', 'read → 7', [30, 31])),
-  ]);
+  ];
+  state.add([...events, ...causeEvents(events)]);
   state.complete();
   return state;
 }

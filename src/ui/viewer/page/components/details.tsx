@@ -6,9 +6,8 @@ import type { ClusterState } from '../../../../timeline/cluster-state.ts';
 import { lossText, type Row } from '../../../../timeline/diagram.ts';
 import type { TimelineEvent } from '../../../../timeline/event.ts';
 import { fieldOf } from '../../../../timeline/program-events.ts';
-import { timeText, visible } from '../descriptions.ts';
+import { placeText, timeText, visible } from '../descriptions.ts';
 import type { State } from '../state/shown-state.ts';
-import { placeText } from './sequence.tsx';
 import { OpenTransactions } from './tracks.tsx';
 
 export function DetailsPanel(props: {

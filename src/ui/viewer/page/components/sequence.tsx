@@ -4,10 +4,10 @@
 import type { ClusterState } from '../../../../timeline/cluster-state.ts';
 import { labelOf, type Row, type RowKind } from '../../../../timeline/diagram.ts';
 import { allLanes } from '../../../../timeline/explain/steps.ts';
-import { withConnection } from '../../../../timeline/program-events.ts';
-import { laneName, standingOf, timeText, visible } from '../descriptions.ts';
+import { laneName, placeText, standingOf, timeText, visible } from '../descriptions.ts';
 import { layOutTracks, type TrackLayout } from '../layout/track-layout.ts';
 import { useLayoutEffect, useMemo, useRef, useState } from '../preact.ts';
+import { hasPartitions } from '../state/shown-group.ts';
 import type { State } from '../state/shown-state.ts';
 import { TrackHeadings, TrackLegend, Tracks, trackStyle } from './tracks.tsx';
 
@@ -164,6 +164,7 @@ function Lanes(props: SequenceProps & { readonly layout: TrackLayout; readonly t
           term = null,
         } = node ? standingOf(node, clusterState) : {};
         const standing = term === null ? words : `${words}, ${clusterState.words.term} ${term}`;
+        const group = hasPartitions(clusterState) && term !== null ? 'control group: ' : '';
         return (
           <li key={lane} class={`${role} ${node?.condition ?? ''}`}>
             <button
@@ -172,7 +173,7 @@ function Lanes(props: SequenceProps & { readonly layout: TrackLayout; readonly t
               aria-pressed={state.selected === lane}
               onClick={() => (state.selected = state.selected === lane ? null : lane)}
             >
-              <b>{laneName(lane)}</b> <small>{visible(standing)}</small>
+              <b>{laneName(lane)}</b> <small>{visible(`${group}${standing}`)}</small>
             </button>
           </li>
         );
@@ -199,7 +200,7 @@ function RowMark(props: {
     from === allLanes ? 'across' : start === end ? 'note' : end > start ? 'right' : 'left';
   const loss = isLost ? 'lost: ' : '';
   const text = visible(`${kind === 'fault' ? '' : loss}${labelOf(row)}`);
-  const isFailing = state.cause?.failing.has(row);
+  const isFailing = state.cause?.failing.includes(row);
   // A label runs toward the side that has more room.
   const isLate = left + right > 110;
   return (
@@ -234,11 +235,4 @@ function StepLabel({ text }: { readonly text: string }) {
       <samp>{text.slice(at)}</samp>
     </>
   );
-}
-
-/** For example `n1 → n2: `. */
-export function placeText({ from, to, connection }: Row): string {
-  if (from === allLanes) return '';
-  const nameOf = (lane: string): string => laneName(withConnection(lane, connection));
-  return `${nameOf(from)}${to === null ? '' : ` → ${nameOf(to)}`}: `;
 }

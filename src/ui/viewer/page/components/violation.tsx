@@ -2,6 +2,7 @@
 // Time goes from left to right, but only its order is kept: every bar is wide enough for its text, and two
 // bars overlap exactly if their operations did.
 
+import { type Row, rowsOfOperation } from '../../../../timeline/diagram.ts';
 import type { VerdictEvent } from '../../../../timeline/event.ts';
 import type { Cause } from '../../../../timeline/explain/findings.ts';
 import { outageName } from '../../../../timeline/explain/outages.ts';
@@ -16,6 +17,8 @@ interface Bar extends Interval {
   readonly text: string;
   readonly tone: 'ok' | 'failed' | 'unknown' | 'failing' | 'fault';
   readonly t: number;
+  /** The row of the diagram that a click selects. */
+  readonly target: Row | null;
 }
 
 export function Violation(props: {
@@ -25,7 +28,7 @@ export function Violation(props: {
 }) {
   const { state, verdict, cause } = props;
   const { opening } = state.eventStore.latest;
-  const operations = operationBars(verdict);
+  const operations = operationBars(verdict, cause);
   const bars = [...operations, ...faultBars(cause)];
   const start = Math.min(...bars.map((bar) => bar.start));
   const end = Math.max(...bars.map(({ t }) => t));
@@ -40,14 +43,14 @@ export function Violation(props: {
             {visible(placed.find((bar) => bar.row === row)?.who ?? '')}
           </h3>
         ))}
-        {placed.map(({ row, from, to, text, tone, t }, at) => (
+        {placed.map(({ row, from, to, text, tone, t, target }, at) => (
           <button
             key={at}
             type="button"
             class={`bar ${tone}`}
             style={{ gridRow: row + 1, gridColumn: `${from + 2} / ${to + 2}` }}
             title={visible(text)}
-            onClick={() => state.showRow(null, t)}
+            onClick={() => state.showRow(target, t)}
           >
             {visible(text)}
           </button>
@@ -65,7 +68,7 @@ export function Violation(props: {
  * Creates a bar for each operation. One without a response extends to the end, because it may take effect
  * at any later time.
  */
-function operationBars(verdict: VerdictEvent): readonly Bar[] {
+function operationBars(verdict: VerdictEvent, { rows }: Cause): readonly Bar[] {
   const witness = operationsOf(verdict);
   const last = lastOf(witness);
   const hasKeys = new Set(witness.flatMap(({ keys }) => keys)).size > 1;
@@ -79,6 +82,7 @@ function operationBars(verdict: VerdictEvent): readonly Bar[] {
         start: startOf(operation),
         end: outcome === 'unknown' ? Number.POSITIVE_INFINITY : t,
         t,
+        target: rowsOfOperation(operation, rows).at(-1) ?? null,
       };
     })
     .sort((a, b) => a.start - b.start);
@@ -89,6 +93,14 @@ function faultBars({ outages }: Cause): readonly Bar[] {
     // Shorten the bar slightly, so that it does not overlap a fault that begins when this one ends.
     const start = outage.start.t;
     const end = Math.max(start, (outage.end?.t ?? Number.POSITIVE_INFINITY) - 0.0001);
-    return { who: 'fault', text: outageName(outage), tone: 'fault', start, end, t: start };
+    return {
+      who: 'fault',
+      text: outageName(outage),
+      tone: 'fault',
+      start,
+      end,
+      t: start,
+      target: outage.start,
+    };
   });
 }

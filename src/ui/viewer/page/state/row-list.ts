@@ -2,11 +2,12 @@
 // nothing of the browser, so tests can use it.
 
 import { firstWhere } from '../../../../core/model/binary-search.ts';
-import { lossText, type Row, type RowKind } from '../../../../timeline/diagram.ts';
+import { labelOf, lossText, type Row, type RowKind } from '../../../../timeline/diagram.ts';
 import { allLanes } from '../../../../timeline/explain/steps.ts';
+import { placeText } from '../descriptions.ts';
 
 export interface Filter {
-  /** The search text. Every word must occur in a row's text, lanes or connection. */
+  /** The search text. Every word must occur, as a whole, in a row's label, lanes or details. */
   readonly query: string;
   /** The kinds of rows to hide. Faults and failures cannot be hidden. */
   readonly hidden: readonly RowKind[];
@@ -54,16 +55,44 @@ export class RowList {
   }
 }
 
+const searchedTexts = new WeakMap<Row, string>();
+
+/** The label and the details of a row. Summarizing is too slow to repeat for every typed letter. */
+function searchedText(row: Row): string {
+  const known = searchedTexts.get(row);
+  if (known !== undefined) return known;
+  const loss = row.isLost ? `lost: ${lossText(row)}` : '';
+  const full = row.event.kind === 'operation' ? (row.event.fullText ?? '') : '';
+  const lanes = row.to === null ? row.from : `${row.from} → ${row.to}`;
+  const text = [placeText(row), lanes, labelOf(row), row.text, full, loss].join('\n');
+  searchedTexts.set(row, text);
+  return text;
+}
+
+/** The start or the end of a word. */
+const edge = String.raw`(?:(?<![\p{L}\p{N}])|(?![\p{L}\p{N}]))`;
+
+function whole(words: string): string {
+  return `${edge}${RegExp.escape(words)}${edge}`;
+}
+
+/** Returns a pattern for each word. An arrow joins two words, such as `n2 → n1`. */
+function patternsOf(query: string): readonly RegExp[] {
+  const words = query.replaceAll(/\s*(→|->)\s*/g, '→').match(/\S+/g) ?? [];
+  const sources = words.map((word, at) => {
+    const own = whole(word.replaceAll('→', ' → ').trim());
+    const name = words[at - 1];
+    if (name === undefined || !/^\d+$/.test(word)) return own;
+    // `term 3` must not find `term 14, index 3`, but `n2 3` finds any 3.
+    return `${whole(`${name} ${word}`)}|^(?!.*${whole(name)} \\d).*${own}`;
+  });
+  return sources.map((source) => new RegExp(source, 'isu'));
+}
+
 function predicateOf({ query, hidden, lane }: Filter): (row: Row) => boolean {
-  const words = query.toLowerCase().split(/\s+/).filter(Boolean);
-  const matches = (row: Row): boolean => {
-    const loss = row.isLost ? `lost ${lossText(row)}` : '';
-    const full = row.event.kind === 'operation' ? (row.event.fullText ?? '') : '';
-    const text = [row.from, row.to, row.connection, row.text, full, loss].join(' ').toLowerCase();
-    return words.every((word) => text.includes(word));
-  };
+  const patterns = patternsOf(query);
   return (row) =>
     !hidden.includes(row.kind) &&
     (lane === null || row.from === lane || row.to === lane || row.from === allLanes) &&
-    (words.length === 0 || matches(row));
+    patterns.every((pattern) => pattern.test(searchedText(row)));
 }

@@ -5,14 +5,13 @@ import type { RateEvent } from '../../../../database/events/node-events.ts';
 import { ClusterState } from '../../../../timeline/cluster-state.ts';
 import { Diagram, type Row, type RowKind } from '../../../../timeline/diagram.ts';
 import type { PassageEvent, TimelineEvent, VerdictEvent } from '../../../../timeline/event.ts';
-import { causeOf, hasCause } from '../../../../timeline/explain/cause.ts';
-import type { Cause } from '../../../../timeline/explain/findings.ts';
+import { type Cause, parseCause } from '../../../../timeline/explain/findings.ts';
 import { EventFormatter, type EventLine } from '../../../../timeline/format-event.ts';
 import type { Passage, TitlePassage } from '../../../../timeline/passage.ts';
+import type { Unknown } from '../descriptions.ts';
 import { Bands } from './bands.ts';
 import { EventStore } from './event-store.ts';
 import { KeyInputs } from './key-inputs.ts';
-import { partitionOfKey } from './key-partition.ts';
 import { Playhead, type Range } from './playhead.ts';
 import { Rates } from './rates.ts';
 import { ReplicaHistory } from './replica-history.ts';
@@ -20,8 +19,6 @@ import { RowList } from './row-list.ts';
 import { Transactions } from './transactions.ts';
 
 type Connection = 'connecting' | 'open' | 'silent' | 'lost' | 'refused' | 'complete';
-/** Why the state of the cluster is unknown at some moment. */
-export type Unknown = 'unobserved' | 'disconnected' | 'removed';
 export type Tab = 'story' | 'details' | 'events' | 'nodes' | 'keys' | 'faults';
 export type View = 'cluster' | 'data' | 'sequence';
 
@@ -58,7 +55,7 @@ export class State {
   cause: Cause | null = null;
   /** True if the health is known for any moment. */
   hasHealth = false;
-  /** The times at which nobody watched the cluster. The last one ends at infinity until dsys has caught up. */
+  /** The times at which nobody watched the cluster. The last has no end until dsys has caught up. */
   gaps: Range[] = [];
   isRemoved = false;
   timeJumps = 0;
@@ -95,6 +92,7 @@ export class State {
     this.diagram = new Diagram();
     this.transactions = new Transactions();
     this.verdict = null;
+    this.cause = null;
     this.gaps = [];
     this.isRemoved = false;
     this.#formatter = new EventFormatter();
@@ -119,20 +117,15 @@ export class State {
 
   /** Marks that no more events will come. A failed run opens at its violation. */
   complete(): void {
-    const { verdict, diagram, eventStore } = this;
+    const { verdict, cause, eventStore } = this;
     this.become('complete');
     if (!this.hasNodes || eventStore.latest.opening?.programs !== undefined) this.show('sequence');
-    const stateAt = (t: number) => eventStore.clusterStateAt(t);
-    const run = { rows: diagram.rows, stateAt, groupOf: partitionOfKey };
-    if (verdict === null || !hasCause(verdict, run)) return;
-    this.cause = causeOf(verdict, run);
+    if (verdict === null || cause === null) return;
     this.showsCauseOnly = true;
     if (this.story === null) this.show('sequence');
     // The simulator has removed the faults that a program's failure does not need, so it begins at the first.
-    const fault = this.cause.rows.find(
-      ({ kind, event }) => kind === 'fault' && event.kind === 'step',
-    );
-    this.#goTo(fault ?? [...this.cause.failing].at(-1) ?? null, verdict.t);
+    const fault = cause.rows.find(({ kind, event }) => kind === 'fault' && event.kind === 'step');
+    this.#goTo(fault ?? cause.failing.at(-1) ?? null, verdict.t);
   }
 
   /**
@@ -259,6 +252,8 @@ export class State {
   showRow(row: Row | null, t: number): void {
     if (row !== null && !this.rows.includes(row))
       [this.query, this.hiddenKinds, this.selected] = ['', [], null];
+    // A report may have left the row out of the whole diagram.
+    if (row !== null && !this.rows.includes(row)) this.showsCauseOnly = true;
     this.#goTo(row, t);
   }
 
@@ -405,6 +400,7 @@ export class State {
     if (event.kind === 'source') this.sources.set(event.place, event.code);
     if (event.kind === 'passage') this.passages.push(event);
     if (given.kind === 'verdict') this.verdict = given;
+    if (event.kind === 'cause') this.cause = parseCause(event.json, this.diagram.rows);
     if (event.kind === 'rate') this.rates.add(this.#shared(event));
     if (event.kind === 'operation') this.rates.add(event);
   }
