@@ -49,7 +49,7 @@ STAGES
 start_stage() {
   stage=$1 work=$2 root=$PWD
   # Node.js reads these certificates at every start, and only npm needs them.
-  [[ ! $stage =~ ^(page|more-.*|postgres|live|corpus|launcher|.*mutants|seeds|recipe|torture|known-bugs|lasting-faults)$ ]] ||
+  [[ ! $stage =~ ^(page|more-.*|postgres|live|corpus|launcher|.*mutants|seeds|torture|known-bugs|lasting-faults)$ ]] ||
     unset NODE_EXTRA_CA_CERTS
   "stage_${stage//-/_}"
 }

@@ -330,6 +330,7 @@ interface Vocabulary extends Readonly<Record<Role, string>> {
 const raft: Vocabulary = {
   leader: 'leader',
   follower: 'follower',
+  'pre-candidate': 'pre-candidate',
   candidate: 'candidate',
   learner: 'learner',
   none: 'none',

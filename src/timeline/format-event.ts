@@ -225,10 +225,11 @@ function describeControlRole(
     const why = term > previous.term ? `has heard of term ${term}` : 'cannot reach a majority';
     return single(`${node} is no longer the leader: it ${why}`);
   }
-  if (role !== 'candidate') return null;
+  if (role !== 'candidate' && role !== 'pre-candidate') return null;
+  const votes = role === 'candidate' ? 'votes' : 'pre-votes';
   const compose = (nodes: readonly string[]): string =>
-    `${listOf(nodes)} ${nodes.length === 1 ? 'asks' : 'ask'} the others for their votes`;
-  return { topic: 'candidate', state: 'candidate', item: node, compose };
+    `${listOf(nodes)} ${nodes.length === 1 ? 'asks' : 'ask'} the others for their ${votes}`;
+  return { topic: role, state: role, item: node, compose };
 }
 
 /** Reports a published state only if the node becomes the leader or stops being it. */

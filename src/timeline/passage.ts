@@ -17,12 +17,17 @@ export interface StepPassage {
   readonly text: string;
   /** An explanation of what the step shows; may be empty. */
   readonly why: string;
+  /** The key that the step is about. The page shows its replicas. */
+  readonly key?: string | undefined;
 }
 
 export interface QuestionPassage {
   readonly kind: 'question';
   readonly text: string;
   readonly choices: readonly string[];
+  readonly key?: string | undefined;
+  /** True if the proof changes nothing. The replicas then hold the answer, so the page hides them. */
+  readonly hidesReplicas?: boolean;
 }
 
 export interface VerdictPassage {
@@ -42,6 +47,7 @@ export interface TaskPassage {
   /** Commands that help, and the one that checks the task, as the learner types them. */
   readonly tools: readonly string[];
   readonly check: string;
+  readonly key?: string | undefined;
 }
 
 export interface CheckedPassage {

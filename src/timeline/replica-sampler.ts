@@ -36,8 +36,10 @@ export class ReplicaSampler {
     this.#since = since;
   }
 
-  /** Notes the keys that clients use. */
+  /** Notes the keys that clients use, and those that a lesson is about. */
   onEvent(event: TimelineEvent): void {
+    if (event.kind === 'passage' && 'key' in event.passage && event.passage.key !== undefined)
+      addLatest(this.#used, event.passage.key, usedMax);
     if (event.t < this.#since || (event.kind !== 'entry' && event.kind !== 'operation')) return;
     for (const key of event.keys) addLatest(this.#used, key, usedMax);
   }

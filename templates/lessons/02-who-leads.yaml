@@ -19,10 +19,11 @@ questions:
       - pause: first
       - { term: leader, since: then, expect: higher }
     why: >-
-      A follower that misses its leader becomes a candidate: it begins the next term and asks for
-      votes. It needs a majority, and each node votes only once in a term, so no term can have two
-      leaders. Every message carries the term of its sender. When {first} wakes up and sees a
-      higher number than its own, it knows that it has been replaced.
+      A follower that misses its leader first asks the others whether it could win. It is then a
+      pre-candidate. If a majority says yes, it becomes a candidate: it begins the next term and
+      asks for votes. It needs a majority, and each node votes only once in a term, so no term can
+      have two leaders. Every message carries the term of its sender. When {first} wakes up and
+      sees a higher number than its own, it knows that it has been replaced.
     read: The Raft paper, sections 5.1 and 5.2
   - before:
       - resume: first
@@ -43,8 +44,8 @@ questions:
     why: >-
       A leader can decide nothing without a majority, and one of three is none. For all that
       {alone} knows, the other two have elected a new leader and sold the ticket already. So the
-      smaller side of a split may neither confirm a write for the cluster nor elect a leader. It
-      can ask for votes, offer its own copy as possibly old, and wait for the cable.
+      smaller side of a split may neither confirm a write for the cluster nor elect a leader.
+      {alone} stays a pre-candidate in its old term, and waits for the cable.
     read: The Raft paper (extended version), sections 5.2 and 8
 task:
   before:

@@ -13,13 +13,15 @@ questions:
         value: paid
         why: Only {old}, the leader, and {witness} have stored it.
       - kill: old
-      - start: late
-    ask: '{witness} knows of the payment, and {late} has missed it. What does {late} answer now?'
+    ask: >-
+      {witness} has the payment in its log, and {late} has missed it. What will {late} answer when
+      it runs again?
     choices:
       - null: That there is no payment.
       - unavailable: Nothing. It is one word against another, so they wait for {old}.
       - paid: That the invoice is paid.
     proof:
+      - start: late
       - { get: invoice:7, via: late, expect: paid }
     why: >-
       The two elected a new leader, and each needed the vote of the other. But a node never votes

@@ -8,8 +8,8 @@ questions:
       - say: >-
           A hash function turns each key into a number, and that number selects one of a fixed
           set of partitions. A partition is a share of the keys, with three replicas.
-      - { replicas: photo:1, expect: 3 }
       - { replicas: photo:2, expect: 3 }
+      - { replicas: photo:1, expect: 3 }
     ask: The fourth node joins. How many of all replicas have to move?
     choices:
       - 0%: None. The new node only gets new photos.

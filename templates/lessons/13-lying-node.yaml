@@ -22,14 +22,18 @@ questions:
 task:
   before:
     - heal: all
+    - { put: savings, value: 350, consistency: all }
     - { corrupt: follower, as: next }
   do: >-
-    {liar} is honest again, but the intruder has moved on. Ask each node for its own copy of the
-    balance, and kill the one that lies.
-  tools: [dsys get KEY --consistency one --via NODE, dsys kill NODE]
+    {liar} is honest again, but the intruder has moved on to {next}. Collect evidence: ask each
+    node for its own copy of savings, and store what {next} claims under the key claim. Then kill
+    {next}.
+  tools: [dsys get KEY --consistency one --via NODE, dsys put KEY VALUE, dsys kill NODE]
   solution:
-    - dsys get balance --consistency one --via {next}
+    - dsys get savings --consistency one --via {next}
+    - dsys put claim 450
     - dsys kill {next}
   check:
     - { role: next, expect: down, why: The node that lies is still running. }
     - { count: running, expect: 2, why: An honest node is down as well. }
+    - { get: claim, expect: 450, why: The key claim does not have what the liar has said. }

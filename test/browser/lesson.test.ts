@@ -98,7 +98,7 @@ it('shows both sides of a split, is solved without a terminal, and leads to the 
   await expect.poll(values, patient).toEqual(['25', '25', '25']);
   await button('Check my solution').click();
   await page.locator('.story').getByText('dsys put balance 25 --via node').waitFor();
-  await page.locator('.summary').getByText('0 of 3 nodes are up').waitFor();
+  await page.locator('.picture').getByText('The cluster was removed').waitFor();
 
   await button('Next lesson').click();
   await page.locator('.is-question button:enabled').first().waitFor();
@@ -109,6 +109,72 @@ it('shows both sides of a split, is solved without a terminal, and leads to the 
   learning.kill('SIGINT');
   await exited;
   expect(lab.pids()).toEqual([]);
+});
+
+async function openLesson(name: string) {
+  const learning = lab.start(['learn', name, '--ui', '--json']);
+  const { value: line } = await learning.iterable()[Symbol.asyncIterator]().next();
+  const { page } = await openPage(browser, JSON.parse(String(line)).url);
+  page.setDefaultTimeout(patient.timeout);
+  const see = (selector: string, hasText: string | RegExp) =>
+    page.locator(selector, { hasText }).first().waitFor();
+  const choose = () => page.locator('.is-question button:enabled').first().click();
+  const goOn = () => page.getByRole('button', { name: 'Go on' }).click();
+  return { learning, page, see, choose, goOn };
+}
+
+it('shows the key of each question, without its answer, and says when the lesson is aborted', async () => {
+  const { learning, see, choose, goOn } = await openLesson('4');
+  await see('.replicas h2', 'seat:13');
+  await choose();
+  await see('.replica .holder', 'pre-candidate, term 1');
+  await goOn();
+  await see('p.replicas', 'The replicas of seat:12 appear once you have answered');
+  await choose();
+  await see('.replica .held', 'Ann');
+  learning.kill('SIGINT');
+  await see('.connection', 'This lesson has ended early');
+  await learning;
+});
+
+it('has room for three replicas beside the unmerged writes of one', async () => {
+  const { learning, page, see } = await openLesson('7');
+  await see('.replica', 'Unmerged writes');
+  const hidden = () =>
+    page.locator('.replicas').evaluate((list) => list.scrollHeight - list.clientHeight);
+  await expect.poll(hidden, patient).toBe(0);
+  learning.kill('SIGINT');
+  await learning;
+});
+
+it('does not show the write that a node has missed, or what the liar says in a task', async () => {
+  const third = await openLesson('3');
+  await third.see('.is-question', 'has missed it');
+  await third.see('.summary', '1 of 3 nodes are up');
+  third.learning.kill('SIGINT');
+  await third.learning;
+  const { learning, page, see, choose, goOn } = await openLesson('13');
+  await choose();
+  await goOn();
+  await see('.replicas h2', 'claim');
+  expect(await page.locator('main').innerText()).not.toMatch(/(?<![\d.,])450\b/);
+  learning.kill('SIGINT');
+  await learning;
+});
+
+it('does not call a node starting because its responses are lost', async () => {
+  const { learning, page, see } = await openLesson('8');
+  await see('.is-question', 'How much was charged?');
+  const seen = new Set<string>();
+  const look = async () => {
+    for (const text of await page.locator('.node').allTextContents()) seen.add(text);
+    seen.add(await page.locator('header').innerText());
+    return page.locator('.summary').innerText();
+  };
+  await expect.poll(look, { ...patient, interval: 20 }).toContain('All 3 nodes are up');
+  for (const text of seen) expect(text).not.toMatch(/starting|healthy.*0 of 3/s);
+  learning.kill('SIGINT');
+  await learning;
 });
 
 it.each([

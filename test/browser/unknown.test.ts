@@ -146,10 +146,10 @@ it('knows nothing of the time during which its server is suspended, or after its
 it('draws the writes that fail for lack of a quorum', async () => {
   await up('--nodes', '3');
   await open();
-  // Until a node has reported a rate, the page draws single operations instead.
-  await lab.succeed(['put', 'x', '0']);
   await lab.succeed(['kill', 'node1', 'node2']);
   await see('.health', 'unavailable');
+  // Until a node has reported a rate, the page draws single operations instead.
+  await lab.succeed(['put', 'y', '0', '--consistency', 'one']);
   expect((await lab.run(['put', 'x', '1'])).code).not.toBe(0);
   await page.getByRole('tab', { name: 'Keys' }).click();
   await page.getByLabel('Key', { exact: true }).fill('x');

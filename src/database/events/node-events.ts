@@ -21,7 +21,7 @@ export interface AtNode extends Moment {
   readonly node: string;
 }
 
-export type Role = 'leader' | 'follower' | 'candidate' | 'learner' | 'none';
+export type Role = 'leader' | 'follower' | 'pre-candidate' | 'candidate' | 'learner' | 'none';
 
 /**
  * The role of a node in a Raft group has changed. `none`: it no longer has a replica. In a PBFT cluster, the

@@ -272,17 +272,13 @@ function isSame(
   { raft, appliedIndex, executedBatch = appliedIndex }: RecordedReplica,
 ): boolean {
   const isSameLeader = term === raft.term && leader === raft.leader;
-  return applied === executedBatch && isSameLeader && role === roleOf(raft);
-}
-
-function roleOf({ role }: RecordedReplica['raft']): Known['role'] {
-  return role === 'pre-candidate' ? 'candidate' : role;
+  return applied === executedBatch && isSameLeader && role === raft.role;
 }
 
 function knownOf(replica: RecordedReplica): Known {
   const { raft, appliedIndex, executedBatch = appliedIndex, machine } = replica;
   return {
-    role: roleOf(raft),
+    role: raft.role,
     term: raft.term,
     leader: raft.leader,
     applied: executedBatch,

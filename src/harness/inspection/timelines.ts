@@ -18,6 +18,7 @@ import type { NodeStatus } from '../../core/model/status.ts';
 import type { Db, NodeAnswer } from '../../database/client/api.ts';
 import { type NodeRecord, rounded } from '../../database/events/node-events.ts';
 import { monotonicMs } from '../../database/node/clock.ts';
+import type { NodeState } from '../../database/status/reachability.ts';
 import { isMissing } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import type { ClusterPaths } from '../../foundation/home/home.ts';
@@ -394,7 +395,7 @@ class Follower {
     const { nodes, redis } = report;
     const t = Math.max(timelineMs(), this.#lastAt);
     const events = [
-      ...nodes.map(({ name, state }) => conditionOf(t, name, state)),
+      ...nodes.map(({ name, state }) => conditionOf(t, name, this.#refine(name, state))),
       ...answers.flatMap((status) => eventsOf(status, t)),
       ...serverRoles(nodes, t),
       this.#gatewayEvent(redis, t),
@@ -406,7 +407,10 @@ class Follower {
     const isCatchingUp = isFirst || this.#isInGap;
     const lasting = events.filter(
       (event) =>
-        isCatchingUp || before.has(nameOf(event)) || (!hasRecords && event.kind === 'role'),
+        isCatchingUp ||
+        before.has(nameOf(event)) ||
+        (!hasRecords && event.kind === 'role') ||
+        this.#endsSilence(event),
     );
     // For a user's servers, the health would only repeat the conditions of the nodes.
     if (hasRecords && this.#checksHealth) lasting.push(healthEvent(report, t));
@@ -416,6 +420,20 @@ class Follower {
     const end = this.#isInGap ? [{ t, kind: 'gap', phase: 'end' } as const] : [];
     this.#isInGap = false;
     return [...(isFirst ? news.map(asInitial) : news), ...end];
+  }
+
+  /** No record will tell that an unreachable node responds again, so there is nothing to wait for. */
+  #endsSilence(event: TimelineEvent): boolean {
+    if (event.kind !== 'condition' || event.condition !== 'up') return false;
+    return this.#clusterState.nodes.get(event.node)?.condition === 'unreachable';
+  }
+
+  /** A status takes a young process that is silent for a starting one, but here it was seen to run. */
+  #refine(node: string, state: NodeState): NodeState {
+    const before = this.#clusterState.nodes.get(node)?.condition;
+    return state === 'starting' && (before === 'up' || before === 'unreachable')
+      ? 'unreachable'
+      : state;
   }
 
   #gatewayEvent(redis: ClusterReport['redis'], t: number): TimelineEvent {
@@ -453,10 +471,10 @@ function memberEvents({ nodes, consensus }: ClusterReport, t: number): TimelineE
 /** Everything that a status says, as events. */
 function eventsOf({ node, groups, peers }: NodeStatus, t: number): readonly NodeRecord[] {
   return [
-    ...groups.map(({ group, role: found, term, leader }): NodeRecord => {
-      const role = found === 'pre-candidate' ? 'candidate' : found;
-      return { t, kind: 'role', node, group, role, term, leader };
-    }),
+    ...groups.map(
+      ({ group, role, term, leader }) =>
+        ({ t, kind: 'role', node, group, role, term, leader }) as const,
+    ),
     ...peers.flatMap(({ node: peer, belief, connected: isConnected }): NodeRecord[] => [
       { t, kind: 'belief', node, peer, belief },
       { t, kind: 'link', node, peer, isConnected },

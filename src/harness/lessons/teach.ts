@@ -5,6 +5,7 @@ import { DsysError } from '../../foundation/errors.ts';
 import type { PassageListener, QuestionPassage } from '../../timeline/passage.ts';
 import type { Names } from '../../verification/scenarios/bindings.ts';
 import { Player } from '../../verification/scenarios/player.ts';
+import { findKey } from '../../verification/scenarios/scenario.ts';
 import type { StoreUnderTest } from '../../verification/system-under-test.ts';
 import type { Lesson, Question } from './lesson.ts';
 
@@ -56,6 +57,8 @@ export async function teach(
   }
 }
 
+/** The verbs that change nothing. */
+const observations = ['get', 'vector', 'replicas', 'conflicts', 'wait', 'say'];
 const resumption = 'Welcome back. A new cluster repeats what has happened so far:';
 
 async function ask(
@@ -69,7 +72,13 @@ async function ask(
   await expectUntouched(player);
   await player.play(question.before, emit);
   const choices = question.choices.map((choice) => bindings.fill(choice));
-  const asked = { kind: 'question', text: bindings.fill(question.ask), choices } as const;
+  const asked: QuestionPassage = {
+    kind: 'question',
+    text: bindings.fill(question.ask),
+    choices,
+    key: findKey(question.proof),
+    hidesReplicas: question.proof.every(({ verb }) => observations.includes(verb)),
+  };
   await emit(asked);
   const chosen = await learner.choose(asked, at);
   if (chosen !== null) await emit({ kind: 'answer', text: choices[chosen - 1] ?? '' });

@@ -130,9 +130,9 @@ export function stepsOfFailure(
     if (event.kind !== 'role' || event.group !== group) return [];
     if (event.role === 'leader')
       return [{ t, from: event.node, to: null, text: `leads, term ${event.term}` }];
-    return event.role === 'candidate'
-      ? [{ t, from: event.node, to: null, text: `asks for votes` }]
-      : [];
+    if (event.role !== 'candidate' && event.role !== 'pre-candidate') return [];
+    const text = event.role === 'candidate' ? 'asks for votes' : 'asks for pre-votes';
+    return [{ t, from: event.node, to: null, text }];
   });
 }
 

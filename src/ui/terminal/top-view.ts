@@ -107,20 +107,20 @@ export class TopView {
     const nodes = this.nodes(now).slice(0, Math.max(1, rows - others));
     const hidden = this.#clusterState.nodes.size - nodes.length;
     const longest = Math.max(...nodes.map((node) => node.name.length));
-    const name = Math.max(4, Math.min(longest, Math.max(8, columns - 53))) + 2;
-    const seconds = Math.max(0, Math.min(60, columns - name - 56));
+    const name = Math.max(4, Math.min(longest, Math.max(8, columns - 57))) + 2;
+    const seconds = Math.max(0, Math.min(60, columns - name - 60));
     const histories = nodes.map((node) => this.#history(node.name, seconds, now));
     const max = Math.max(...histories.flat(), 1);
     const { words } = this.#clusterState;
     const term = words.term.toUpperCase();
     return [
-      `${'NODE'.padEnd(name)}STATE        ROLE       ${term}  LEADS   OPS/S  P99 MS`,
+      `${'NODE'.padEnd(name)}STATE        ROLE           ${term}  LEADS   OPS/S  P99 MS`,
       ...nodes.map((node, at) => {
         const { state, term, leads, operationsPerSecond, p99Ms } = node;
         const role = node.role === null ? '-' : words[node.role];
         const paint = state === 'up' ? palette.green : palette.red;
         const facts = [
-          cutToWidth(node.name, name - 2).padEnd(name) + paint(state.padEnd(13)) + role.padEnd(9),
+          cutToWidth(node.name, name - 2).padEnd(name) + paint(state.padEnd(13)) + role.padEnd(13),
           String(term ?? '-').padStart(6),
           String(leads).padStart(7),
           Math.round(operationsPerSecond).toLocaleString('en').padStart(8),

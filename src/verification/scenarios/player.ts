@@ -28,7 +28,14 @@ import { queryCluster } from './cluster-queries.ts';
 import { effectsOf } from './fault-steps.ts';
 import { Load, type LoadResult } from './load.ts';
 import { isRegisterStep, RegisterSteps } from './register-steps.ts';
-import { isOf, type Scenario, type Step, type StepOf, type StepResult } from './scenario.ts';
+import {
+  findKey,
+  isOf,
+  type Scenario,
+  type Step,
+  type StepOf,
+  type StepResult,
+} from './scenario.ts';
 
 /** Runs the scenario. `isFresh` means that the cluster is empty and nobody else uses it. */
 export async function playScenario(
@@ -148,7 +155,8 @@ export class Player {
         for (let turn = 0; turn < Number(subject); turn++) await this.play(step.steps, emit);
       else {
         const text = await this.#execute(step);
-        await emit({ kind: 'step', verb, text, why: this.bindings.fill(options.why ?? '') });
+        const why = this.bindings.fill(options.why ?? '');
+        await emit({ kind: 'step', verb, text, why, key: findKey([step]) });
       }
     }
   }

@@ -132,6 +132,13 @@ export function isOf<Of extends Family>(step: Step, family: Of): step is StepOf<
   return step.verb in families[family];
 }
 
+/** Returns the first key that the steps are about, if there is one. */
+export function findKey(steps: readonly Step[]): string | undefined {
+  return steps.find(({ verb }) =>
+    ['put', 'get', 'vector', 'del', 'incr', 'replicas'].includes(verb),
+  )?.subject;
+}
+
 const optionsOf: Readonly<Record<Verb, readonly OptionName[]>> = Object.assign(
   {},
   ...Object.values(families),

@@ -13,6 +13,7 @@ import {
 } from '../../../harness/lessons/live-lesson.ts';
 import { type Attempt, attemptAt, readProgress } from '../../../harness/lessons/progress.ts';
 import type { CheckedPassage, Passage, TaskPassage } from '../../../timeline/passage.ts';
+import { findKey } from '../../../verification/scenarios/scenario.ts';
 import { columns } from '../../terminal/columns.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
 import { oneLine, paletteFor } from '../../terminal/text.ts';
@@ -81,12 +82,13 @@ export function nextLesson(after = ''): string | null {
   return inOrder.find((name) => attemptAt(name).finishedAt === null) ?? null;
 }
 
-export function taskPassage({ text, tools }: OpenTask): TaskPassage {
+export function taskPassage({ lesson, text, tools }: OpenTask): TaskPassage {
   return {
     kind: 'task',
     text,
     tools: tools.map(formatAdvice),
     check: formatAdvice(dsys`learn --check`),
+    key: findKey(lesson.task.check),
   };
 }
 

@@ -1,5 +1,6 @@
 // The state of the cluster and of its nodes in words.
 
+import type { Role } from '../../../database/events/node-events.ts';
 import { count, listSome, shortened } from '../../../foundation/phrases.ts';
 import type { ClusterState, ObservedNode } from '../../../timeline/cluster-state.ts';
 import type { Row } from '../../../timeline/diagram.ts';
@@ -75,7 +76,7 @@ function cutOffFrom(leader: string, clusterState: ClusterState): readonly string
 
 interface Standing {
   /** `former` means that the node still believes that it leads, but another node has a newer term. */
-  readonly role: 'leader' | 'former' | 'follower' | 'candidate' | 'learner' | 'none';
+  readonly role: Role | 'former';
   readonly term: number | null;
   /** The number of partitions that the node leads. */
   readonly leads: number;

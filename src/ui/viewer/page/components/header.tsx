@@ -93,9 +93,15 @@ function Verdict({ verdict, why, evidence }: VerdictEvent) {
   );
 }
 
-function describeConnection({ connection, isLive, isRemoved, story }: State): string {
-  // A lesson removes its cluster when it is solved.
-  if (isRemoved && story === 'lesson') return connectionWords[connection];
+function describeConnection(state: State): string {
+  const { connection, isLive, isRemoved, story, passages } = state;
+  // A lesson removes its cluster when it ends.
+  if (story === 'lesson' && isLive && (isRemoved || connection === 'lost')) {
+    const isSolved = passages.some(({ passage }) => passage.kind === 'checked' && passage.isSolved);
+    if (!isSolved)
+      return 'This lesson has ended early. Its terminal says why, and dsys learn starts it again.';
+    return connectionWords[connection];
+  }
   if (isRemoved) return 'This cluster was removed. To see a new one, run dsys ui again.';
   if (isLive && connection === 'complete')
     return 'dsys has stopped watching. The last event says why.';

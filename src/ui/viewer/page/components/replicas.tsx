@@ -31,15 +31,15 @@ interface ReplicasProps {
 export const typingMs = 300;
 /** The width of a log entry in pixels. It must match keys.css. */
 const entryWidth = 68;
-const headWidth = 250;
+const headWidth = 274;
 const narrowWidth = 520;
 const termColors = 5;
 
-/** The key that the user has entered, or else that of the violation, or else the one written last. */
+/** The key that the user has entered, or that the violation or the story is about, or else the last written. */
 export function shownKey(state: State): string {
   if (state.key !== '') return state.key;
   const violated = state.verdict?.witness.at(-1)?.keys[0];
-  return violated ?? state.replicas.latestKey(state.playhead.t) ?? '';
+  return violated ?? state.storyKey ?? state.replicas.latestKey(state.playhead.t) ?? '';
 }
 
 /** Appears with the tab of keys, and beside a lesson or scenario once that has used a key. */
@@ -52,6 +52,11 @@ export function Replicas({ state, clusterState }: ReplicasProps) {
   }, [entered, isLive, connection]);
   if (tab !== 'keys' && tab !== 'story') return null;
   const key = shownKey(state);
+  const last = state.told.at(-1);
+  if (last?.kind === 'question' && last.hidesReplicas && key !== '')
+    return (
+      <p class="replicas hint">{`The replicas of ${shortText(key, 40)} appear once you have answered.`}</p>
+    );
   const samples = state.replicas.at(key, state.playhead.t);
   if (samples.length > 0) return <Table samples={samples} clusterState={clusterState} />;
   return tab === 'keys' ? <p class="replicas hint">{whyEmpty(state, key)}</p> : null;
@@ -144,7 +149,11 @@ function Row(props: {
   const { sample, columns, clusterState } = props;
   const { node, key, state } = sample;
   const { words } = clusterState;
-  const condition = clusterState.nodes.get(node)?.condition ?? 'up';
+  const observed = clusterState.nodes.get(node);
+  const condition = observed?.condition ?? 'up';
+  // A sample calls a pre-candidate a candidate.
+  const known = observed?.replicas.get(state.partition)?.role;
+  const role = state.role === 'candidate' && known === 'pre-candidate' ? known : state.role;
   const isCurrent = condition === 'up' || condition === 'suspect';
   const { version, siblings, unmerged, unmergedCount } = state;
   const writes = unmerged.map((write) => entryText(write, 20));
@@ -154,9 +163,7 @@ function Row(props: {
       <div class={isCurrent && state.role === 'leader' ? 'holder is-leader' : 'holder'}>
         <b>{node}</b>
         <small>
-          {isCurrent
-            ? `${words[state.role]}, ${words.term} ${state.term}`
-            : `${condition}, last seen`}
+          {isCurrent ? `${words[role]}, ${words.term} ${state.term}` : `${condition}, last seen`}
         </small>
       </div>
       <div class="held">

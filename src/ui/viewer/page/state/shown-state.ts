@@ -280,6 +280,13 @@ export class State {
       .map(({ passage }) => passage);
   }
 
+  /** The key of the latest step, question or task that has one. */
+  get storyKey(): string | undefined {
+    return this.told
+      .map((passage) => ('key' in passage ? passage.key : undefined))
+      .findLast(Boolean);
+  }
+
   /** True while a lesson is asking its questions. The lesson controls the cluster until its task begins. */
   get isAsking(): boolean {
     return this.story === 'lesson' && !this.passages.some(({ passage }) => passage.kind === 'task');
