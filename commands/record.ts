@@ -44,8 +44,8 @@ export default class RecordCalls extends DsysCommand<typeof RecordCalls> {
         names: [],
       };
     }
-    await readBackWrites(cluster, readRecording(cluster).calls);
-    return presentEnd(endRecording(cluster));
+    const doubt = await readBackWrites(cluster, readRecording(cluster).calls);
+    return presentEnd(endRecording(cluster, doubt));
   }
 }
 

@@ -72,7 +72,7 @@ export class TestHistory {
     artifacts: string | null,
   ): Promise<CheckedCalls> {
     const { start, calls } = this.#read(cluster);
-    await readBackWrites(
+    const doubt = await readBackWrites(
       cluster,
       calls.filter(({ call }) => call >= start.micros),
     );
@@ -82,6 +82,7 @@ export class TestHistory {
     const { omitted, ...recording } = this.#withoutOlderReads(this.#read(cluster));
     const { history, operations, excluded, context } = historyOfRecording(cluster, recording, {
       isComplete: !isPartial,
+      doubt,
     });
     const endsAt = monotonicMs() + checkMsMax;
     const budget = { memoryBytesMax, isOver: () => monotonicMs() > endsAt };

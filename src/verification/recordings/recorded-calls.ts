@@ -2,6 +2,7 @@
 // Whatever cannot be checked is counted, with its reason.
 
 import type { KeyAccess, RecordedCall } from '../../database/client/recording-client.ts';
+import { listSome } from '../../foundation/phrases.ts';
 import {
   mergeOmissions,
   type Omission,
@@ -9,7 +10,7 @@ import {
   type RunContext,
 } from '../checkers/evidence.ts';
 import type { Expiry } from '../checkers/history/history.ts';
-import type { Json } from '../checkers/history/json.ts';
+import { type Json, show } from '../checkers/history/json.ts';
 import type { WrittenOperation } from '../checkers/history/write-history.ts';
 import { type ClockFacts, expiryWindows } from './expiry-windows.ts';
 import { withMissingKeys } from './missing-keys.ts';
@@ -63,6 +64,23 @@ export function unreadKeys(calls: readonly RecordedCall[]): readonly string[] {
         writtenAt.set(access.key, Math.max(last, each.return ?? each.call));
     }
   return [...writtenAt.keys()].slice(-unreadKeysMax);
+}
+
+/**
+ * Returns the doubt that remains if reading back these keys has failed. There is none if no acknowledged
+ * write depends on them, because the other writes may be lost anyway.
+ */
+export function describeFailedReadBack(
+  calls: readonly RecordedCall[],
+  failed: readonly string[],
+): string | null {
+  const unread = new Set(unreadKeys(calls.filter((each) => outcomeOf(each) === 'ok')));
+  const keys = failed.filter((key) => unread.has(key)).map(show);
+  if (keys.length === 0) return null;
+  return (
+    `${listSome(keys, 3)} could not be read back, so a lost write would go unnoticed; ` +
+    'run again, and start the nodes and heal the faults before the end'
+  );
 }
 
 /** Converts the result of `latestCalls` to operations, with times in microseconds since `startMicros`. */

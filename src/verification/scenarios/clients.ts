@@ -7,7 +7,13 @@ import { type RecordedCall, recordedDb } from '../../database/client/recording-c
 import { DsysError, type ErrorCode } from '../../foundation/errors.ts';
 import { checkText } from '../checkers/check.ts';
 import { formatHistory } from '../checkers/history/write-history.ts';
-import { latestCalls, operationsOf, unreadKeys } from '../recordings/recorded-calls.ts';
+import { withFindings } from '../checkers/result.ts';
+import {
+  describeFailedReadBack,
+  latestCalls,
+  operationsOf,
+  unreadKeys,
+} from '../recordings/recorded-calls.ts';
 import type { StoreUnderTest } from '../system-under-test.ts';
 import type { Bindings } from './bindings.ts';
 import type { Step, StepOf, StepResult } from './scenario.ts';
@@ -103,27 +109,34 @@ export class ScenarioClients {
     return recordedDb(db, { client, write: (call) => void this.#calls.push(call) });
   }
 
-  /** Reads the written keys back, and stops at the first failure, because each may take a whole timeout. */
-  async #readBack(): Promise<void> {
+  /**
+   * Reads the written keys back, and returns those that are left. It stops at the first failure, because
+   * each may take a whole timeout.
+   */
+  async #readBack(keys: readonly string[]): Promise<readonly string[]> {
     const db = this.#recorded(this.#system.db, '');
-    try {
-      for (const key of unreadKeys(latestCalls(this.#calls)))
+    for (const [at, key] of keys.entries())
+      try {
         await db.get(key, { consistency: 'quorum' });
-    } catch (cause) {
-      if (!(cause instanceof DsysError)) throw cause;
-    }
+      } catch (cause) {
+        if (!(cause instanceof DsysError)) throw cause;
+        return keys.slice(at);
+      }
+    return [];
   }
 
   /** Checks the calls so far. They never overlap, so their positions serve as their times. */
   async #check(isComplete: boolean): Promise<StepResult> {
-    await this.#readBack();
+    const before = latestCalls(this.#calls);
+    const failed = await this.#readBack(await this.#readBack(unreadKeys(before)));
     const calls = latestCalls(this.#calls).map((each, at) => ({
       ...each,
       call: 2 * at + 1,
       return: 2 * at + 2,
     }));
     const { operations } = operationsOf(calls, { startMicros: 0, driftMs: 0 });
-    return checkSteps(formatHistory('intervals', operations, [], { isComplete }));
+    const history = formatHistory('intervals', operations, [], { isComplete });
+    return checkSteps(history, describeFailedReadBack(before, failed));
   }
 
   #note(transaction: string, operation: BatchOperation): string {
@@ -157,10 +170,10 @@ export class ScenarioClients {
 }
 
 /** Implements the step `check`. */
-export function checkSteps(history: string): StepResult {
+export function checkSteps(history: string, failedReadBack: string | null = null): StepResult {
   const result = checkText(history, { model: 'register', budget });
   assert('verdict' in result, 'dsys can read its own histories');
-  const { verdict, why, evidence } = result;
+  const { verdict, why, evidence } = withFindings(result, { doubt: failedReadBack });
   const found = { valid: 'ok', invalid: `that it is not linearizable: ${why}`, unknown: 'unknown' }[
     verdict
   ];

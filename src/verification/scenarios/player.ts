@@ -301,7 +301,7 @@ function inconclusive(line: number, why: string): DsysError {
   return new DsysError({
     code: 'outcome-unknown',
     message: `line ${line}: check has no verdict: ${why}`,
-    hint: 'put steps that write and read before it',
+    hint: 'before it, write keys, and read them while the nodes respond',
     details: { line, verdict: 'unknown' },
   });
 }

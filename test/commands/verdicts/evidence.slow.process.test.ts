@@ -153,7 +153,37 @@ test('the check of a scenario reads the written keys back', async () => {
   expect(await dsys('play --fresh', path)).toMatchObject({ code: 1 });
 });
 
+const notReadBack = expect.stringMatching(/"b" could not be read back.*start the nodes/);
+
+test('a scenario has no verdict if its check cannot read a key back', async () => {
+  const path = join(lab.home, 'unreadable.yaml');
+  const steps = '{ put: a, within: 60s }, { get: a }, { put: b }, kill: all, check: linearizable';
+  writeFileSync(path, `name: unreadable\nnodes: 1\nsteps: [${steps}]`);
+  expect(await dsys('play --fresh', path)).toMatchObject({
+    code: 2,
+    error: { message: notReadBack },
+  });
+});
+
 describe('cluster.check()', () => {
+  test('and record off have no verdict if a key cannot be read back', async () => {
+    await using cluster = await startCluster({ nodes: 1, timeoutMs: 200_000 });
+    const db = await cluster.connect();
+    await db.put('a', '1', patient);
+    await db.get('a', patient);
+    await db.put('b', '1', patient);
+    await cluster.kill('node1');
+    await expect(cluster.check({ simulateMs: 0 })).rejects.toMatchObject({
+      message: notReadBack,
+      details: { verdict: 'unknown' },
+    });
+    await lab.jsonIn(cluster.home, ['record', 'off']);
+    const { code, json } = await lab.jsonIn(cluster.home, ['check']);
+    expect([code, json.value]).toMatchObject([2, { why: notReadBack }]);
+    await cluster.start('node1');
+    await cluster.check();
+  });
+
   test('reads back a key that was read only before its last write', async () => {
     await using cluster = await startCluster({ nodes: 1, timeoutMs: 200_000 });
     const db = await cluster.connect();

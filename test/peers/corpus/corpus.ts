@@ -8,7 +8,7 @@ import type { Entry } from './table.ts';
 export const service = fileURLToPath(new URL('service.cjs', import.meta.url));
 const schema = readFileSync(new URL('schema.sql', import.meta.url), 'utf8');
 
-export interface Subject extends Pick<Entry, 'failureQuery'> {
+export interface Subject extends Pick<Entry, 'failureQuery' | 'accept' | 'budgetMs'> {
   readonly setup: string;
   readonly env: Readonly<Record<string, string>>;
   readonly hasWorker: boolean;
@@ -42,7 +42,8 @@ export function testEntries(
         const { id, among = 'failures' } = entry;
         const outcome = await run(entry, '');
         expect(outcome[among]).toContain(id);
-        if (among !== 'warnings') expect(outcome.verdict).not.toBe('valid');
+        if (among !== 'warnings')
+          expect(outcome.verdict).toBe(among === 'doubts' ? 'unknown' : 'invalid');
       });
 
       it('has a twin that passes', async () => {
@@ -69,7 +70,8 @@ export function createSubject(entry: Entry, FIXED: string): Subject {
       return { method, target };
     }),
   );
-  return { ...entry, setup: schema + setup, env: { ...env, FIXED }, hasWorker, steps };
+  const budgetMs = FIXED ? undefined : entry.budgetMs;
+  return { ...entry, setup: schema + setup, env: { ...env, FIXED }, hasWorker, steps, budgetMs };
 }
 
 export function listIds(findings: Outcome['failures'] = []): readonly string[] {

@@ -14,7 +14,7 @@ function formatStep(step: Subject['steps'][number]): string {
 
 // A search mostly waits, so several can run at once.
 describe.concurrent('on real processes', { timeout: 900_000 }, () => {
-  testEntries(table, ({ setup, env, hasWorker, steps, failureQuery }) => {
+  testEntries(table, ({ setup, env, hasWorker, steps, failureQuery, accept = [], budgetMs }) => {
     const name = failureQuery?.[0];
     const unusual = `POST ${steps[0]?.[0]?.target}: unusual-response: ${name}`;
     const place = createPlace();
@@ -24,7 +24,11 @@ describe.concurrent('on real processes', { timeout: 900_000 }, () => {
       setup: 'psql -q -v ON_ERROR_STOP=1 -f setup.sql',
       command: ['node', service],
       env: { ...env, POLL_MS: hasWorker ? '150' : '' },
-      flags: [...(hasWorker ? ['--settle', '1s'] : []), ...(name ? ['--accept', unusual] : [])],
+      flags: [
+        ...(hasWorker ? ['--settle', '1s'] : []),
+        ...(name ? [unusual] : accept).flatMap((id) => ['--accept', id]),
+        ...(budgetMs ? ['--duration', `${budgetMs}ms`] : []),
+      ],
     });
   });
 });

@@ -289,7 +289,8 @@ function withOneWorker(server) {
 }
 
 const neighbors = require('./neighbors.cjs')({ sql, transaction });
-const routes = { ...races, ...refusals, ...faults, ...neighbors };
+const doubts = require('./doubts.cjs')({ sql });
+const routes = { ...races, ...refusals, ...faults, ...neighbors, ...doubts };
 const server = http.createServer(async (request, response) => {
   const { pathname, searchParams } = new URL(request.url, 'http://api');
   const route = routes[pathname.slice(1)] ?? (async () => 404);

@@ -17,13 +17,14 @@ import {
 } from './corpus.ts';
 import { table } from './table.ts';
 
-function search({ setup, env, hasWorker, steps, failureQuery }: Subject): Promise<Outcome> {
+function search(subject: Subject): Promise<Outcome> {
+  const { setup, env, hasWorker, steps, failureQuery, accept = [], budgetMs } = subject;
   const requests: RequestsOptions = failureQuery
     ? {
         isSuccess: ({ status, headers }) =>
           status < 400 && !headers.location?.includes(failureQuery.join('=')),
       }
-    : {};
+    : { accept };
   const api = { file: service, env: { ...env, POLL_MS: hasWorker ? '10000' : '' } };
   const path = async () => {
     for (const step of steps)
@@ -33,7 +34,10 @@ function search({ setup, env, hasWorker, steps, failureQuery }: Subject): Promis
         ),
       );
   };
-  return simulate({ out, requests, ...withSchema(setup), programs: { api } }, path).then(
+  return simulate(
+    { out, requests, ...withSchema(setup), programs: { api }, ...(budgetMs && { budgetMs }) },
+    path,
+  ).then(
     (result) => ({ ...result, verdict: 'valid' }),
     (error) => (error.details?.verdict ? error.details : Promise.reject(error)),
   );
@@ -50,12 +54,14 @@ describe(`adding requests to a path never hides a finding (seed ${seed})`, async
   const later = [...earlier, '/withdraw', '/extend', '/save', '/signup', '/redeem', '/login'];
   const requestTo = (targets: readonly string[]) =>
     fc.constantFrom(...targets.flatMap((target) => [`GET ${target}`, `PUT ${target}`]));
+  // A longer path would repeat the request that crashes the service, and so fail without faults.
+  const extendable = entries.filter(({ accept }) => accept === undefined);
   const additions = await fc.sample(fc.tuple(requestTo(earlier), requestTo(later)), {
     seed,
-    numRuns: entries.length,
+    numRuns: extendable.length,
   });
 
-  it.each(entries.map((entry, at) => [entry.bug, additions[at] ?? [], entry] as const))(
+  it.each(extendable.map((entry, at) => [entry.bug, additions[at] ?? [], entry] as const))(
     '%s, between %j',
     async (_, [before = '', after = ''], entry) => {
       // The service ignores the method, so this GET makes the same writes as the request with the bug.

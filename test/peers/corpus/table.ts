@@ -1,6 +1,7 @@
 // The corpus of `requests`: small bugs, each with a corrected twin in service.cjs. The simulator and real
 // processes must both report each bug, and must pass each twin.
 
+import { doubts } from './doubts.ts';
 import { neighbors } from './neighbors.ts';
 
 export interface Entry {
@@ -18,11 +19,15 @@ export interface Entry {
   readonly hasWorker?: boolean;
   /** A parameter of a redirect, and its value after a failure. Only the user can tell dsys about it. */
   readonly failureQuery?: readonly [string, string];
+  readonly accept?: readonly string[];
+  /** Limits the search of the bug, but not that of its twin. */
+  readonly budgetMs?: number | undefined;
   readonly whyOnlyLive?: string;
 }
 
 export const table: readonly Entry[] = [
   ...neighbors,
+  ...doubts,
   { bug: 'a lost update', id: 'POST /withdraw: race: accounts.credits' },
   {
     bug: 'a lost update of a column that a GET also changes',

@@ -87,7 +87,12 @@ describe('a race of neighbors', () => {
   const torn = ['POST /lend + POST /report: race: events.kind'];
 
   it('comes between two reads', async () => {
-    expect(await listIds({ lend, report: reportFrom('books') })).toEqual(torn);
+    // It is so slow that it comes between them only if the report is held there.
+    const slowly: Route = async (context) => {
+      await context.sql('SELECT pg_sleep(0.5)');
+      return lend(context);
+    };
+    expect(await listIds({ lend: slowly, report: reportFrom('books') })).toEqual(torn);
   });
 
   it('is tried if one reads through a view', async () => {

@@ -31,6 +31,7 @@ import {
 import type { RunFindings } from '../../../verification/checkers/result.ts';
 import {
   callsSince,
+  describeFailedReadBack,
   latestCalls,
   operationsOf,
   unreadKeys,
@@ -85,25 +86,38 @@ export function lastRecordedMs({ paths }: Recorded): number | null {
 
 /**
  * Reads the keys that were not read after their last write, because a write alone cannot be checked. The
- * reads are recorded like any others, so one that fails only leaves its key unchecked.
+ * reads are recorded like any others. Returns a doubt if some still fail at the second attempt.
  */
 export async function readBackWrites(
   cluster: Cluster,
   calls: readonly RecordedCall[],
-): Promise<void> {
+): Promise<string | null> {
   const keys = unreadKeys(calls);
-  if (keys.length === 0) return;
-  const read = (db: Db) =>
-    Promise.allSettled(keys.map((key) => db.get(key, { consistency: 'quorum' })));
-  await withConnection(cluster, read).catch((cause) => {
+  return describeFailedReadBack(calls, await readKeys(cluster, await readKeys(cluster, keys)));
+}
+
+/** Returns the keys that could not be read. */
+async function readKeys(cluster: Cluster, keys: readonly string[]): Promise<readonly string[]> {
+  if (keys.length === 0) return [];
+  const read = async (db: Db) => {
+    const reads = await Promise.allSettled(
+      keys.map((key) => db.get(key, { consistency: 'quorum' })),
+    );
+    return keys.filter((_, at) => reads[at]?.status === 'rejected');
+  };
+  return withConnection(cluster, read).catch((cause) => {
     if (!(cause instanceof DsysError)) throw cause;
+    return keys;
   });
 }
 
-/** Saves the calls as a run. */
-export function endRecording(cluster: Recorded): RecordedHistory & { readonly run: Run } {
+/** Saves the calls as a run. `doubt` is the result of `readBackWrites`. */
+export function endRecording(
+  cluster: Recorded,
+  doubt: string | null = null,
+): RecordedHistory & { readonly run: Run } {
   const recording = readRecording(cluster);
-  const recorded = historyOfRecording(cluster, recording, { isComplete: false });
+  const recorded = historyOfRecording(cluster, recording, { isComplete: false, doubt });
   const run = createRun(cluster, 'recorded');
   saveHistory(run, recorded.history);
   saveSummary(run, { model: 'register', ...recorded.context });
@@ -184,13 +198,12 @@ const unrecordedEtcdClients =
 export function historyOfRecording(
   cluster: Recorded,
   { start, calls }: Pick<Recording, 'start' | 'calls'>,
-  { isComplete }: { readonly isComplete: boolean },
+  { isComplete, doubt }: { readonly isComplete: boolean; readonly doubt?: string | null },
 ): RecordedHistory {
   const events = readEvents(cluster.paths);
   const clocks = { startMicros: start.micros, driftMs: driftMsOf(start, events) };
   const { operations, context, excluded } = operationsOf(callsSince(calls, start.micros), clocks);
   const faults = faultsOf(cluster, start, events);
-  const doubt = describeUntestedFaults(faults, remedyForOwnFaults);
   return {
     history: formatHistory('intervals', operations, historyEvents(events, start.at), {
       isComplete,
@@ -201,7 +214,7 @@ export function historyOfRecording(
     context: {
       ...context,
       faults,
-      doubt,
+      doubt: doubt ?? describeUntestedFaults(faults, remedyForOwnFaults),
       warnings: cluster.file.etcd ? [unrecordedEtcdClients] : [],
     },
   };

@@ -83,6 +83,8 @@ export class References {
   /** The kinds of changes that background work has made to the request's rows in any control. */
   #laterWork = new Map<string, Change>();
   #learned: Promise<void> | undefined;
+  /** Shared with the renewed references. */
+  #plain = { hasSucceeded: false };
 
   constructor(survey: Survey, target: Target, runPlan: Run, exclusions: Exclusions) {
     const [{ id, outcome }] = target.requests;
@@ -108,6 +110,7 @@ export class References {
     const references = new References(this.survey, this.target, runPlan, this.exclusions);
     references.firstTime = this.firstTime;
     references.#laterWork = this.#laterWork;
+    references.#plain = this.#plain;
     return references;
   }
 
@@ -119,6 +122,7 @@ export class References {
 
   async #learn(): Promise<void> {
     const once = await this.run(this.once);
+    this.#expectSuccessAsBefore(once);
     const variant = await this.runVariant(this.once);
     this.#gapMs = variant.plan.experiment.variant?.delayMs ?? this.#gapMs;
     this.#expected = { ...this.#expected, leaves: findFixedLeaves(once, variant) };
@@ -131,6 +135,16 @@ export class References {
     });
     this.without = { calls: late.calls, writes: writesBetween(late, 0, late.attempts[0]?.sentMs) };
     this.#background = this.#findBackgroundChanges(once);
+  }
+
+  /** After a quota has run out, controls and trials agree, but only because all of them are refused. */
+  #expectSuccessAsBefore({ attempts: [attempt] }: TrialResult): void {
+    if (attempt?.isSuccess) this.#plain.hasSucceeded = true;
+    else if (attempt !== undefined && this.#plain.hasSucceeded) {
+      const { name } = this.target.requests[0];
+      const why = `${name} cannot be repeated: it now gets ${formatOutcome(attempt)}`;
+      throw provesNothing(why, this.survey.runner.wording.passExcept(name));
+    }
   }
 
   /**
