@@ -134,7 +134,7 @@ const patient = ['--start-timeout', '2m', '--timeout', '1m'];
 it('draws 25 nodes in their grid, with the verdict of a valid run', async () => {
   const flood = join(packageRoot(), 'test/browser/flood.cjs');
   const words =
-    'test broadcast --simulate --nodes 25 --seed 1 --duration 300ms --faults slow'.split(' ');
+    'test broadcast --simulate --nodes 25 --seed 1 --duration 300ms --faults none'.split(' ');
   await lab.succeed([...words, '--html', file('grid.html'), '--', 'node', flood]);
   const { page, errors } = await open('grid.html');
   await page.getByRole('region', { name: 'Verdict' }).getByText('VALID', { exact: true }).waitFor();

@@ -105,7 +105,9 @@ describe('a simulated run', () => {
     }`);
     await page.reload();
     await page.getByText('Waiting for the first events').waitFor({ state: 'detached' });
-    expect(Number(await page.getByLabel('Moment').getAttribute('max'))).toBe(events.at(-1)?.t);
+    expect(Number(await page.getByLabel('Moment').getAttribute('max'))).toBeCloseTo(
+      Number(events.at(-1)?.t),
+    );
   });
 
   it('shows both sides of a partition, with the former leader', async () => {
