@@ -139,6 +139,40 @@ it('writes a key that has expired during the edit with a TTL again', async () =>
   expect(Math.ceil((await leftOf('expiring')) / 60)).toBe(1);
 });
 
+it('keeps the expiry while all clocks are wrong', async () => {
+  await db.put('skewed', 'a', { ...slowly, ttlMs: 3 * hourMs });
+  const { expiresAt } = await db.get('skewed', slowly);
+  await select('skewed');
+  await field('Value').fill('b');
+  await lab.succeed(['skew', 'all', '50m', '--behind']);
+  // The nodes need a moment to learn each other's clocks.
+  const probe = async () => {
+    await db.put('probe', 'a', { ...slowly, ttlMs: hourMs });
+    return Number((await db.get('probe', slowly)).expiresAt) - Date.now();
+  };
+  await expect.poll(probe, patient).toBeLessThan(hourMs / 2);
+  await see('.command', /--ttl 13\d\d\ds/);
+  await write();
+  await expectStored('skewed', 'b');
+  const after = await db.get('skewed', slowly);
+  await lab.succeed(['heal']);
+  expect(Math.abs(Number(after.expiresAt) - Number(expiresAt))).toBeLessThan(hourMs / 6);
+});
+
+it('does not take its own write for a conflict if the user has gone on typing', async () => {
+  await db.put('typing', 'old', slowly);
+  await select('typing');
+  await field('Value').fill('one');
+  await page.route('**/run?*', async (route) => {
+    await field('Value').fill('one two');
+    await route.continue();
+  });
+  const { version } = await db.get('typing', slowly);
+  await write();
+  await see('.command', new RegExp(`'one two' --if-version (?!${version?.index}\\b)`));
+  expect(await page.locator('#key-note').innerText()).toMatch(/^Version/);
+});
+
 it('says that it shows binary data in Base64', async () => {
   await db.put('binary', Uint8Array.of(255), slowly);
   await select('binary');

@@ -121,6 +121,7 @@ it('the search finds labels, by whole words', async () => {
     ['term 3', [third]],
     ['n2 951', [fourteenth]],
     ['1', [third]],
+    ['4.001 s', [fourteenth]],
     ['APPEND 3', [third, fourteenth]],
   ] as const) {
     await page.getByLabel('Search').fill(query);

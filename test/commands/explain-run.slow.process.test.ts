@@ -76,3 +76,16 @@ it('knows at which node of the store each operation was answered', async () => {
   expect(answered.length).toBeGreaterThan(0);
   for (const { node } of answered) expect(node).toMatch(/^node[123]$/);
 });
+
+it('has the whole length of a fault that begins with the run', async () => {
+  await lab.up('--nodes', '3');
+  await lab.run('workload register -c one --faults split --duration 3s --seed 3'.split(' '));
+  const directory = join(lab.home, 'lab/runs/1-register');
+  const [start, end] = eventsIn(directory).filter(({ kind }) => kind === 'fault');
+  const [began, ended] = readFileSync(join(lab.home, 'lab/events.jsonl'), 'utf8')
+    .split('\n')
+    .filter((line) => /"kind":"(fault|heal)"/.test(line))
+    .map((line) => Date.parse(JSON.parse(line).at));
+  const share = (Number(end?.t) - Number(start?.t)) / (Number(ended) - Number(began));
+  expect(share).toBeGreaterThan(0.75);
+});

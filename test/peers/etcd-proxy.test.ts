@@ -127,6 +127,14 @@ test('no message crosses a cut in either direction, by the counters of etcd itse
   expect(after.outward).toBeGreaterThan(before.outward);
 });
 
+test('the health says that writes fail if the first server takes them, but cannot pass them on', async () => {
+  expect(await lab.up('--engine', 'etcd')).toMatchObject({ code: 0 });
+  await dsys('split node1 --one-way');
+  await patiently(() => dsys('put a 1 --via node2'));
+  await patiently(async () => expect((await lab.run(['put', 'b', '1'])).code).toBe(2));
+  expect((await lab.json(['status'])).json.at('health')).toBe('unavailable');
+});
+
 test('a workload with splits is checked valid', async () => {
   expect(await lab.up('--engine', 'etcd')).toMatchObject({ code: 0 });
   const run = ['workload', 'register', '--faults', 'partition', '--duration', '5s'];

@@ -27,7 +27,6 @@ import {
 } from '../../database/status/reachability.ts';
 import { sum } from '../../foundation/arrays.ts';
 import type { Labels } from '../../foundation/home/labels.ts';
-import { warningFor } from '../faults/fault-effects.ts';
 import type { FaultReport } from '../faults/faults.ts';
 import type { FaultWarning } from '../faults/warning.ts';
 import {
@@ -265,15 +264,10 @@ interface ReportInput extends Omit<HealthFacts, 'partitions'> {
 }
 
 export function clusterReport(input: ReportInput): ClusterReport {
-  const { nodes, answers, control: row = null, algorithm = 'raft', effects = [] } = input;
+  const { nodes, answers, control: row = null, algorithm = 'raft' } = input;
   const cluster = withSettings(input.cluster, row);
   const names = nodes.map((node) => node.name);
-  const corrupt = effects.flatMap((effect) => (effect.kind === 'corrupt' ? effect.how : []));
-  const { groups, ...health } = assessHealth({
-    ...input,
-    partitions: cluster.partitions,
-    warning: warningFor({ consensus: algorithm, nodes: cluster.nodes, corrupt }),
-  });
+  const { groups, ...health } = assessHealth({ ...input, partitions: cluster.partitions });
   const [control, ...partitions] = groups;
   assert(control !== undefined, 'every cluster has a control group');
   const moves = row === null ? null : movesOf(row, groups);

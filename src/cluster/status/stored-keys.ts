@@ -12,12 +12,14 @@ import {
 import { uncountedIdMin } from '../../core/model/operation.ts';
 import type { Db, Entry } from '../../database/client/api.ts';
 import { openUnrecorded } from '../../database/client/open-client.ts';
+import { sum } from '../../foundation/arrays.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { readJump } from '../../foundation/home/clock-file.ts';
 import { count, shortened } from '../../foundation/phrases.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { type Cluster, rereadCluster } from '../cluster.ts';
 import { findRedisType, scanUserEntries } from '../data/user-entries.ts';
+import { faultsIfReadable } from '../faults/faults.ts';
 
 const excerptLengthMax = 100;
 /** Even with JSON escapes and the longest key, such a value fits into a request of the page. */
@@ -27,12 +29,13 @@ const controlCharacter = /[^\P{Cc}\n\t]/u;
 /** The first scan after many writes has to sort the new keys, which can exceed the default timeout. */
 const timeoutMs = 5000;
 
-export async function readKeys(cluster: Cluster, query: KeyQuery): Promise<KeyListing> {
+export async function readKeys(opened: Cluster, query: KeyQuery): Promise<KeyListing> {
   try {
-    const { paths } = rereadCluster(cluster);
+    const cluster = rereadCluster(opened);
+    const { paths } = cluster;
     const options = { cluster: paths.name, home: dirname(paths.root), name: 'dsys' };
     await using db = await openUnrecorded(options, uncountedIdMin);
-    const { aheadMs } = readJump(paths.root);
+    const aheadMs = readJump(paths.root).aheadMs + medianSkewMs(cluster);
     if ('key' in query) return await readOne(db, query.key, query, aheadMs);
     const rows: ListedKey[] = [];
     const range = { ...query, limit: query.limit + 1, timeoutMs };
@@ -45,6 +48,17 @@ export async function readKeys(cluster: Cluster, query: KeyQuery): Promise<KeyLi
     if (cause instanceof DsysError) return { error: cause.message };
     throw cause;
   }
+}
+
+/** Expiry times follow the clocks of a majority. */
+function medianSkewMs(cluster: Cluster): number {
+  const skews = faultsIfReadable(cluster).flatMap(({ effect }) =>
+    effect.kind === 'skew' ? effect : [],
+  );
+  const offsets = cluster.nodes.map((name) =>
+    sum(skews.filter(({ node }) => node === name).map(({ ms }) => ms)),
+  );
+  return offsets.sort((a, b) => a - b)[offsets.length >> 1] ?? 0;
 }
 
 async function readOne(

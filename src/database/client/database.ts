@@ -274,7 +274,11 @@ export class Database implements Db {
     ]);
     const known = { ...this.#options.readFacts(), control: control?.row ?? null };
     const facts = toHealthFacts(first, known, options);
-    const checks = await checkGroups({ requests: this.#requests, facts, timeoutMs });
+    // A node that leads nothing gets no check, but clients may ask it too.
+    const hasSlowNode = first.some((each) => each.ok && each.tookMs > timeoutMs / 2);
+    const checks = (await checkGroups({ requests: this.#requests, facts, timeoutMs })).map(
+      (check) => (hasSlowNode ? { ...check, isSlow: true } : check),
+    );
     // If the requests have met a problem, the nodes may have noticed it meanwhile and elected other leaders.
     const silent = facts.nodes.filter(({ state }) => state !== 'up').map(({ name }) => name);
     const isSettled = checks.every(({ isEverywhere, isSlow }) => isEverywhere && !isSlow);

@@ -67,17 +67,32 @@ async function checkGroup(
   const { requests, facts, timeoutMs } = options;
   if (facts.answers.length === 0 || lacksProcesses(view, facts)) return failed;
   const { group, write, read } = chooseRequests(id, facts);
-  const send = (operation: Operation, how: ReadOptions = {}) =>
-    requests.run(operation, { ...how, group }, timeoutMs).then(() => null, failureOf(facts));
-  const startedAt = requests.platform.nowMs();
-  const [writeError, readError] = await Promise.all([send(write), send(read)]);
-  if (writeError || readError) return { ...failed, canWrite: !writeError, canRead: !readError };
-  const isSlow = requests.platform.nowMs() - startedAt > timeoutMs / 2;
+  const send = (operation: Operation, how: ReadOptions = {}, ms = timeoutMs) =>
+    requests.run(operation, { ...how, group }, ms).then(() => null, failureOf(facts));
+  const timed = async (operation: Operation, ms: number) => {
+    const startedAt = requests.platform.nowMs();
+    const error = await send(operation, {}, ms);
+    return { error, tookMs: requests.platform.nowMs() - startedAt };
+  };
+  // A new client of etcd begins at the first server, which may take a write and then be unable to pass it on.
+  const via = facts.isEtcd ? facts.answers[0]?.node : undefined;
+  const [written, first, atFirst] = await Promise.all([
+    timed(write, timeoutMs),
+    timed(read, timeoutMs),
+    via === undefined ? null : send(write, { via }),
+  ]);
+  // A `get` has half the time of a `put`. The first read gets more, because it may meet an election.
+  const readMs = timeoutMs / 2;
+  const last =
+    first.error === null && first.tookMs > readMs / 2 ? await timed(read, readMs) : first;
+  const canWrite = written.error === null && atFirst?.code !== 'outcome-unknown';
+  if (!canWrite || last.error) return { ...failed, canWrite, canRead: !last.error };
+  const isSlow = written.tookMs > timeoutMs / 2 || last.tookMs > readMs / 2;
   const works = { ...failed, canWrite: true, canRead: true, isSlow };
   const usable = usableVoters(view, facts);
   if (facts.isEtcd) {
     // etcd has no level `all`, but a server responds to a read only when it has applied the log so far.
-    const errors = await Promise.all(usable.map((via) => send(read, { via })));
+    const errors = await Promise.all(usable.map((node) => send(read, { via: node })));
     const lagging = usable.filter((_, at) => errors[at] !== null);
     return { ...works, isEverywhere: lagging.length === 0, lagging };
   }

@@ -8,6 +8,7 @@ import { byNumber } from '../../core/model/ids.ts';
 import type { DsysError } from '../../foundation/errors.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { count } from '../../foundation/phrases.ts';
+import { warningFor } from '../faults/corruption.ts';
 import { type GroupView, groupViews } from './group-views.ts';
 import {
   areCut,
@@ -34,7 +35,7 @@ export interface HealthReport {
 export interface GroupCheck {
   readonly canWrite: boolean;
   readonly canRead: boolean;
-  /** They took more than half of the timeout. A write that arrives during another one waits for both. */
+  /** They took more than half of their timeouts. A write that arrives during another one waits for both. */
   readonly isSlow: boolean;
   /** Every voter has applied the write. */
   readonly isEverywhere: boolean;
@@ -55,8 +56,6 @@ export interface HealthFacts extends ReachabilityFacts {
   readonly lostDisks?: readonly string[] | undefined;
   /** The nodes that refused to be asked, because they accept no more clients. */
   readonly crowded?: readonly string[] | undefined;
-  /** What corrupt nodes can do, if the cluster does not tolerate them. */
-  readonly warning?: string | null;
 }
 
 export interface GroupHealth extends GroupView {
@@ -137,10 +136,16 @@ function assessData(
   if (causes.length === 0 && lacking.length > 0)
     problems.push(`too few replicas of ${share(lacking)}`);
   if (partitions.some(({ check }) => check?.isSlow)) problems.push('requests are slow');
+  const { effects = [], algorithm = 'raft' } = facts;
+  // The checks are exempt from these rules, because they would use up the losses.
+  if (effects.some((each) => each.kind === 'lose' && each.key === '*' && !each.containing))
+    problems.push('some requests are lost');
   if (!control?.isAvailable) problems.push('locks and changes of members fail');
   if (problems.length === 0)
     return { health: 'healthy', healthReason: withFaults('all data is available', 'but', facts) };
-  const healthReason = [...problems, facts.warning ?? 'all data is available'].join(', ');
+  const corrupt = effects.flatMap((effect) => (effect.kind === 'corrupt' ? effect.how : []));
+  const warning = warningFor({ consensus: algorithm, nodes: facts.nodes.length, corrupt });
+  const healthReason = [...problems, warning ?? 'all data is available'].join(', ');
   return { health: 'degraded', healthReason };
 }
 

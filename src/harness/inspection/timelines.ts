@@ -57,6 +57,7 @@ interface FollowOptions {
 interface Probed {
   readonly report: ClusterReport;
   readonly answers: readonly NodeStatus[];
+  readonly hasHealth: boolean;
 }
 
 /**
@@ -209,7 +210,7 @@ class Follower {
   }
 
   /** Runs one round and returns the new events, or null if the cluster was removed. */
-  async next(): Promise<readonly TimelineEvent[] | null> {
+  async next({ isOnly = false } = {}): Promise<readonly TimelineEvent[] | null> {
     const isFirst = this.#round === 0;
     const needsStatus = this.#probe === null && this.#round >= this.#statusRound;
     this.#round += 1;
@@ -238,9 +239,12 @@ class Follower {
       this.#probe = null;
       this.#statusRound = 0;
     }
-    if (needsStatus) this.#startProbe();
+    // The first round waits for its probe, which gets the time of its start. Otherwise all that happens
+    // meanwhile would be moved to its end. A check of the health would make that time untrue.
+    const t = Math.max(timelineMs(), events.at(-1)?.t ?? this.#lastAt);
+    if (needsStatus) this.#startProbe(this.#checksHealth && (isOnly || !isFirst));
     const probed = await this.#takeProbe(isFirst);
-    if (probed !== null) events.push(...this.#corrections(probed, isFirst));
+    if (probed !== null) events.push(...this.#corrections(probed, t, isFirst));
     this.#lastAt = events.at(-1)?.t ?? this.#lastAt;
     this.#watchedAt = timelineMs();
     for (const event of events) this.#sampler?.onEvent(event);
@@ -249,7 +253,7 @@ class Follower {
 
   /** Runs one round, and a second one if the first found keys whose replicas have not been sampled yet. */
   async catchUp(): Promise<readonly TimelineEvent[]> {
-    const events = (await this.next()) ?? [];
+    const events = (await this.next({ isOnly: true })) ?? [];
     return this.#sampler?.hasNewKeys ? [...events, ...((await this.next()) ?? [])] : events;
   }
 
@@ -285,18 +289,19 @@ class Follower {
     return first.map((each) => second.find(({ ok, node }) => ok && node === each.node) ?? each);
   }
 
-  #startProbe(): void {
-    const result =
+  #startProbe(hasHealth: boolean): void {
+    const asked =
       this.#db === null
         ? readStatus(this.#cluster).then((report) => ({ report, answers: [] }))
-        : probeWithStatuses(this.#cluster, this.#db, this.#checksHealth);
+        : probeWithStatuses(this.#cluster, this.#db, hasHealth);
+    const result = asked.then((found) => ({ ...found, hasHealth }));
     const probe = { result, hasEnded: false };
     const end = () => {
       probe.hasEnded = true;
     };
     result.then(end, end);
     this.#probe = probe;
-    this.#statusRound = this.#round + roundsPerStatus;
+    this.#statusRound = this.#round + (hasHealth === this.#checksHealth ? roundsPerStatus : 0);
   }
 
   async #takeProbe(waits: boolean): Promise<Probed | null> {
@@ -391,9 +396,12 @@ class Follower {
   }
 
   /** Events that make the cluster state equal to the status. */
-  #corrections({ report, answers }: Probed, isFirst: boolean): readonly TimelineEvent[] {
+  #corrections(
+    { report, answers, hasHealth }: Probed,
+    t: number,
+    isFirst: boolean,
+  ): readonly TimelineEvent[] {
     const { nodes, redis } = report;
-    const t = Math.max(timelineMs(), this.#lastAt);
     const events = [
       ...nodes.map(({ name, state }) => conditionOf(t, name, this.#refine(name, state))),
       ...answers.flatMap((status) => eventsOf(status, t)),
@@ -413,7 +421,7 @@ class Follower {
         this.#endsSilence(event),
     );
     // For a user's servers, the health would only repeat the conditions of the nodes.
-    if (hasRecords && this.#checksHealth) lasting.push(healthEvent(report, t));
+    if (hasRecords && hasHealth) lasting.push(healthEvent(report, t));
     if (hasRecords) lasting.push(...memberEvents(report, t));
     if (kindOf(this.#cluster) === 'raft') lasting.push(...this.#placement.onReport(report, t));
     const news = lasting.filter((event) => this.#isNews(event));

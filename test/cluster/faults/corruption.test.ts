@@ -1,7 +1,7 @@
 // What a person is told who corrupts nodes.
 
 import { expect, test } from 'vitest';
-import { type Corrupted, warningFor } from '../../../src/cluster/faults/fault-effects.ts';
+import { type Corrupted, warningFor } from '../../../src/database/faults/corruption.ts';
 
 test.each<readonly [Corrupted, string | null]>([
   [{ consensus: 'raft', nodes: 5, corrupt: ['wrong-value'] }, 'clients can get wrong values. Raft'],

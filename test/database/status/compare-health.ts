@@ -100,7 +100,7 @@ async function tryRequests(db: Db, { partitions, pbft }: Shape) {
     (await Promise.allSettled(requests)).every(({ status }) => status === 'fulfilled');
   const within = { timeoutMs: 2000 };
   const nodes = await db.nodes(within);
-  const atQuorum = await succeed(keys.flatMap((key) => [db.put(key, 'v'), db.get(key, within)]));
+  const atQuorum = await succeed(keys.flatMap((key) => [db.put(key, 'v'), db.get(key)]));
   const atAll = await succeed(
     pbft ? [] : keys.map((key) => db.put(key, 'v', { consistency: 'all' })),
   );

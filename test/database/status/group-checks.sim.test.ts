@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { describeFault } from '../../../src/foundation/faults/description.ts';
+import type { Fault } from '../../../src/foundation/faults/fault.ts';
 import { inCluster } from '../client/simulated.ts';
 import { duringFaults, findMismatch, lastingFaults, shapes, slowDisks } from './compare-health.ts';
 
@@ -18,6 +19,17 @@ it.each([
   [1990, 'unavailable: writes to 2 of 2 partitions; requests fail'],
 ])('disks that take %d ms are %s', async (delayMs, expected) => {
   const status = await duringFaults(three, slowDisks(three, delayMs), (db) => db.status());
+  expect(`${status.health}: ${status.healthReason}`).toBe(expected);
+});
+
+it.each([
+  [700, 'degraded: requests are slow, all data is available'],
+  [1300, 'unavailable: reads of 2 of 2 partitions; requests fail'],
+])('responses that take %d ms longer are %s', async (delayMs, expected) => {
+  const faults = slowDisks(three, delayMs).map(
+    (fault) => ({ ...fault, kind: 'clients', how: 'slow', first: null }) as Fault,
+  );
+  const status = await duringFaults(three, faults, (db) => db.status());
   expect(`${status.health}: ${status.healthReason}`).toBe(expected);
 });
 

@@ -1,7 +1,6 @@
 // Tests the word and the reason with which `dsys status`, `dsys top` and the web UI begin.
 
 import { expect, it } from 'vitest';
-import { clusterReport } from '../../../src/cluster/status/report.ts';
 import { logIndex, nodeId } from '../../../src/core/model/ids.ts';
 import {
   assessHealth,
@@ -14,7 +13,7 @@ import { clusterStateAt, eventsOfState } from '../../../src/timeline/cluster-sta
 import type { TimelineEvent } from '../../../src/timeline/event.ts';
 import { plain } from '../../../src/ui/terminal/text.ts';
 import { TopView } from '../../../src/ui/terminal/top-view.ts';
-import { cluster, group, names, nodeReport, status } from '../../cluster/status/report-facts.ts';
+import { group, names, nodeReport, status } from '../../cluster/status/report-facts.ts';
 
 const four = [...names, 'node4'].map(nodeId);
 const states = (...all: NodeState[]) =>
@@ -47,12 +46,15 @@ const aheadBy = (entries: number) =>
     const ahead = group(1, { role, lastIndex: index, commitIndex: index });
     return status(name, [], { groups: [group(0, { role }), ahead, group(2, { role })] });
   });
+const losses = (key: string) => ({ kind: 'lose', key }) as LiveEffect;
 const isolated: LiveEffect[] = [{ kind: 'isolate', node: nodeId('node1'), breaks: false }];
 
 it.each<[string, Partial<HealthFacts>]>([
   ['healthy: all data is available', {}],
   ['healthy: all data is available, but 2 faults are active', { effects: slowDisks }],
   ['healthy: all data is available, but 1 fault is active', { effects: isolated }],
+  ['degraded: some requests are lost, all data is available', { effects: [losses('*')] }],
+  ['healthy: all data is available, but 1 fault is active', { effects: [losses('order:*')] }],
   ['degraded: requests are slow, all data is available', all({ isSlow: true })],
   [
     'degraded: node3 is paused, all data is available',
@@ -105,8 +107,7 @@ it('promises nothing if more nodes lie than the cluster tolerates', () => {
     const effects = four
       .slice(0, liars)
       .map((node): LiveEffect => ({ kind: 'corrupt', node, how: 'wrong-value' }));
-    return clusterReport({ ...pbft, cluster: { ...cluster, nodes: 4, partitions: 1 }, effects })
-      .healthReason;
+    return assessHealth({ ...pbft, effects }).healthReason;
   };
   expect(reasonWith(1)).toBe('node1 is corrupt, all data is available');
   expect(reasonWith(2)).toMatch(/clients can get wrong values.* PBFT survives 1$/);

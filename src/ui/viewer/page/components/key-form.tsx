@@ -49,7 +49,7 @@ export function KeyForm(props: {
     state.key = key;
   };
   const onResult = (result: Result, [verb]: readonly string[]): Result => {
-    if (!result.isFailed && verb !== 'get') keyInputs.discard(draft);
+    if (!result.isFailed && verb !== 'get') keyInputs.onChanged(key, draft, text);
     pages.refresh();
     return result;
   };
@@ -212,7 +212,7 @@ function describeChange(row: ListedKey | undefined, draft: Draft | null): string
     return `The key ${how} while you edited it.`;
   }
   if (row.text === undefined) return `Write replaces ${row.description}.`;
-  if (draft === null || draft.base?.text === row.text) return '';
+  if (draft === null || draft.base?.text === row.text || draft.written === row.text) return '';
   return `The key now holds "${fromDifference(row.text, draft.base?.text ?? draft.text ?? '')}".`;
 }
 
@@ -234,7 +234,8 @@ function choosePlaceholder({ read, row, text }: Edit): string {
 function chooseHint({ read, row, text, level }: Edit): string {
   if (text === '-') return 'Write stores a dash. In a terminal, - reads stdin instead.';
   if (read?.rows === undefined) return '';
-  if (level === 'one') return `Read from ${read.via}. Write does not check for a newer value.`;
+  if (level === 'one')
+    return `Read from ${read.via}. Write does not check for a newer value, and removes any TTL.`;
   return row ? `Version ${row.version}, ${row.description}.` : 'This key does not exist.';
 }
 

@@ -35,7 +35,7 @@ const headWidth = 274;
 const narrowWidth = 520;
 const termColors = 5;
 
-/** The key that the user has entered, or that the violation or the story is about, or else the last written. */
+/** The key that the user has entered, or that of the violation or the story, or else the last written. */
 export function shownKey(state: State): string {
   if (state.key !== '') return state.key;
   const violated = state.verdict?.witness.at(-1)?.keys[0];

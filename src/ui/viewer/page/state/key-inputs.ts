@@ -11,6 +11,8 @@ export interface Draft {
   readonly ttl?: string;
   /** What the form showed when the user began to type; null if it showed no value. */
   readonly base: ListedKey | null;
+  /** What the user has written while going on typing. It is no conflict. */
+  readonly written?: string | undefined;
 }
 
 export class KeyInputs {
@@ -32,6 +34,12 @@ export class KeyInputs {
   keep(draft: Draft): void {
     this.drafts = [...this.drafts.filter(({ key }) => key !== draft.key), draft];
     this.lastEdited = draft.key;
+  }
+
+  /** The draft was written, or its key deleted. What the user has typed since then stays. */
+  onChanged(key: string, sent: Draft | null, written: string | undefined): void {
+    this.discard(sent);
+    this.drafts = this.drafts.map((draft) => (draft.key === key ? { ...draft, written } : draft));
   }
 
   /** Does nothing if the user has gone on typing since. */

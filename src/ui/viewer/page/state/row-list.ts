@@ -3,8 +3,9 @@
 
 import { firstWhere } from '../../../../core/model/binary-search.ts';
 import { labelOf, lossText, type Row, type RowKind } from '../../../../timeline/diagram.ts';
+import type { TimelineHeader } from '../../../../timeline/event.ts';
 import { allLanes } from '../../../../timeline/explain/steps.ts';
-import { placeText } from '../descriptions.ts';
+import { placeText, timeText } from '../descriptions.ts';
 
 export interface Filter {
   /** The search text. Every word must occur, as a whole, in a row's label, lanes or details. */
@@ -30,11 +31,11 @@ export class RowList {
    * Returns the rows that pass the filter. If `source` has only grown since the last call, just the new
    * rows are tested.
    */
-  filter(source: readonly Row[], filter: Filter): readonly Row[] {
+  filter(source: readonly Row[], filter: Filter, opening: TimelineHeader | null): readonly Row[] {
     const key = JSON.stringify(filter);
     if (source !== this.#source || key !== this.#key)
       [this.#source, this.#key, this.#scanned, this.#rows] = [source, key, 0, []];
-    const passes = predicateOf(filter);
+    const passes = predicateOf(filter, opening);
     for (; this.#scanned < source.length; this.#scanned++) {
       const row = source[this.#scanned];
       if (row !== undefined && passes(row)) this.#rows.push(row);
@@ -89,10 +90,18 @@ function patternsOf(query: string): readonly RegExp[] {
   return sources.map((source) => new RegExp(source, 'isu'));
 }
 
-function predicateOf({ query, hidden, lane }: Filter): (row: Row) => boolean {
+function predicateOf(
+  { query, hidden, lane }: Filter,
+  opening: TimelineHeader | null,
+): (row: Row) => boolean {
   const patterns = patternsOf(query);
+  // A plain number is not taken for a time, or `1` would find a whole second.
+  const time = /^(#|\d+[.:])\d/.test(query) ? query.trim() : null;
+  const isAtTime = ({ t }: Row) =>
+    time !== null &&
+    `${timeText(t, opening, 3)} `.startsWith(time.startsWith('#') ? `${time} ` : time);
   return (row) =>
     !hidden.includes(row.kind) &&
     (lane === null || row.from === lane || row.to === lane || row.from === allLanes) &&
-    patterns.every((pattern) => pattern.test(searchedText(row)));
+    (isAtTime(row) || patterns.every((pattern) => pattern.test(searchedText(row))));
 }

@@ -198,7 +198,7 @@ export class State {
   get rows(): readonly Row[] {
     const { cause, diagram, query, hiddenKinds: hidden, selected: lane } = this;
     const source = cause !== null && this.showsCauseOnly ? cause.rows : diagram.rows;
-    return this.#rowList.filter(source, { query, hidden, lane });
+    return this.#rowList.filter(source, { query, hidden, lane }, this.eventStore.latest.opening);
   }
 
   /** The position of the current row among `rows`; -1: the playhead is before all of them. */
@@ -404,6 +404,7 @@ export class State {
     if (event.kind === 'gap') this.#onGap(event.t, event.phase);
     if (event.kind === 'removal') this.isRemoved = true;
     if (event.kind === 'note' && event.isTimeJump) this.timeJumps += 1;
+    if (event.kind === 'fault' && event.effect?.kind === 'skew') this.timeJumps += 1;
     if (event.kind === 'source') this.sources.set(event.place, event.code);
     if (event.kind === 'passage') this.passages.push(event);
     if (given.kind === 'verdict') this.verdict = given;
