@@ -66,6 +66,10 @@ let size: Size = { width: 600, height: 400 };
  */
 let awakeMs = 0;
 
+/** While no message is under way, only the clock of a live page moves, and that shows tenths of a second. */
+const idleMs = 100;
+let idleUntil = 0;
+
 function wake(): void {
   awakeMs = 2 * slowMs;
 }
@@ -75,7 +79,8 @@ function onFrame(now: number): void {
   before = now;
   const hasMoved = !state.isLoading && state.playhead.advance(elapsed, state.range);
   if (state.version !== slow.version) wake();
-  if ((hasMoved || awakeMs > 0) && !state.isLoading) draw(now, elapsed);
+  const isDue = hasMoved && (!state.playhead.isFollowing || now >= idleUntil);
+  if ((isDue || awakeMs > 0) && !state.isLoading) draw(now, elapsed);
   awakeMs -= elapsed;
   requestAnimationFrame(onFrame);
 }
@@ -94,6 +99,7 @@ function draw(now: number, elapsed: number): void {
   const traffic =
     state.view === 'cluster' ? trafficAt(eventStore, playhead.t, playhead.speed) : noTraffic;
   const shown = prefersStillness.matches ? { ...traffic, dots: [] } : traffic;
+  idleUntil = shown.dots.length === 0 ? now + idleMs : now;
   const cluster = { clusterState, layout, places: motion.places, traffic: shown };
   const canReply = facts.canReply && state.connection === 'open' ? reply : null;
   render(
