@@ -127,7 +127,8 @@ describe('lock', () => {
     await vi.waitFor(() => expect(holder.printed.text).toBe('started\n'), patiently);
     const started = await vi.waitFor(() => {
       const pids = descendantsOf(holder.program.pid ?? 0);
-      expect(pids).toHaveLength(3);
+      // Two shells, tail, and the reaper.
+      expect(pids).toHaveLength(4);
       return pids;
     }, patiently);
     await lab.run(['pause', 'all']);

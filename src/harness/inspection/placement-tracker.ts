@@ -54,7 +54,10 @@ export class PlacementTracker {
   #describe(partition: PartitionReport, { nodes }: ClusterReport, t: number): PartitionEvent {
     const { id, leader, replicas, available } = partition;
     const desired = this.#current?.rows.get(id) ?? partition.voters;
-    const candidates = [partition.voters, this.#partitions[id - 1]?.voters ?? [], desired];
+    // A node may have left between the last report and the end of all replicas.
+    const isMember = (node: string) => nodes.some(({ name }) => name === node);
+    const remembered = this.#partitions[id - 1]?.voters.filter(isMember) ?? [];
+    const candidates = [partition.voters, remembered, desired];
     const voters = sorted(candidates.find(({ length }) => length > 0) ?? []);
     const nonVoters = sorted([...replicas, ...desired].filter((node) => !voters.includes(node)));
     // A partition can be available although a fault hides all of its replicas from clients.

@@ -67,6 +67,18 @@ it('shows a planned replica as moving, and reports no share before it votes', ()
   });
 });
 
+it('does not remember replicas on a node that has left just before all others stopped', () => {
+  const stopped = reportOf(2, '123 124', { down: '1234' });
+  const nodes = stopped.nodes.filter(({ name }) => name !== 'node3');
+  const { partitions } = track(start, reportOf(2, '124 124', { voters: '123 123' }), {
+    ...stopped,
+    nodes,
+  });
+  expect(partitions.flatMap(({ voters, nonVoters }) => [...voters, ...nonVoters])).not.toContain(
+    'node3',
+  );
+});
+
 it('reports the share once, whether or not it saw the moves in progress', () => {
   const notes = ['1 of 6 replicas (17%) moved, all to node4; 5 stayed in place'];
   expect(track(start, moving, moved, moved).notes).toEqual(notes);

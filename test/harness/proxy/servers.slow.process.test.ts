@@ -153,7 +153,8 @@ describe('a running cluster', () => {
     const path = join(lab.home, 'servers/faults.yaml');
     writeFileSync(path, 'name: x\nabout: y\nsteps:\n  - kill: node1\n  - slow: node2\n');
     const pid = pidOf('node1');
-    await dsys(`play ${path} --html ${path}.html`);
+    // It expects nothing, so it has no verdict.
+    expect((await lab.run(['play', path, '--html', `${path}.html`])).code).toBe(2);
     expect(pidOf('node1')).not.toBe(pid);
     expect(await ask(addresses[0])).toMatchObject({ DSYS_PEERS: told[0]?.DSYS_PEERS });
   });
