@@ -49,11 +49,11 @@ describe('a failed `up`', () => {
     expect((await lab.run(['replace', 'node2'])).code).toBe(0);
   });
 
-  it('of an existing cluster shows the nodes that it has stopped again as stopped', async () => {
+  it('of an existing cluster leaves its nodes running if it only times out', async () => {
     expect((await lab.up('--nodes', '1')).code).toBe(0);
     await lab.run(['down']);
     expect((await lab.run(['up', '--timeout', '1ms'])).code).toBe(3);
-    expect((await lab.json(['status'])).json.at('nodes')).toMatchObject([{ state: 'stopped' }]);
+    await lab.succeed(['wait', '--for', 'all-up', '--timeout', '2m']);
   });
 
   it('says in a sentence that the directory of a node was deleted, as do start and status', async () => {

@@ -67,6 +67,8 @@ const prose = [
   'in',
   'already',
   'outside',
+  'printed',
+  'was',
   // The prefix of the launcher's own messages.
   'launcher',
 ];

@@ -584,8 +584,9 @@ it('a read at all fails early if a replica can receive but not send', () =>
     },
   ));
 
-it('the status of a cluster that responds slowly is not unavailable', () =>
-  inCluster(async (db) => expect((await db.status()).health).toBe('healthy'), {
+// A `get` that takes 700 ms succeeds, but has used most of its timeout.
+it('the status of a cluster that responds slowly is degraded, not unavailable', () =>
+  inCluster(async (db) => expect((await db.status()).health).toBe('degraded'), {
     faults: [node1, node2, node3].map(
       (node) => ({ ...refuse(node, 50), how: 'slow', delayMs: 700 }) as Fault,
     ),
