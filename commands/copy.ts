@@ -115,10 +115,10 @@ function streams(progress: Phases) {
       if (process.stdin.isTTY) process.stderr.write('type the rows, then press Ctrl-D\n');
       return process.stdin;
     },
-    print(text: string): Promise<void> {
+    print(piece: string | Uint8Array): Promise<void> {
       progress.stop();
       // After a failed write, the listener for errors of stdout ends the process.
-      return new Promise((resolve) => process.stdout.write(text, (error) => error || resolve()));
+      return new Promise((resolve) => process.stdout.write(piece, (error) => error || resolve()));
     },
   };
 }

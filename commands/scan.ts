@@ -1,11 +1,12 @@
 // `dsys scan`: lists keys and values in key order. Pages are read one after another, not from one
-// snapshot. Text is printed entry by entry, so memory use does not grow; JSON is collected into one value.
+// snapshot. Text is printed page by page, so memory use does not grow; JSON is collected into one value.
 
 import { type Cluster, openCluster } from '../src/cluster/cluster.ts';
 import { nameOf, withMachineTime } from '../src/cluster/data/entry.ts';
 import { jsonFields } from '../src/cluster/data/json-fields.ts';
 import { scanUserEntries } from '../src/cluster/data/user-entries.ts';
-import type { Db, Entry, ReadResult, ScanOptions } from '../src/database/client/api.ts';
+import type { Db, ReadResult, ScanOptions } from '../src/database/client/api.ts';
+import { type PagedEntry, pagesOf } from '../src/database/client/scan-pages.ts';
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { readJump } from '../src/foundation/home/clock-file.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
@@ -48,18 +49,20 @@ async function runScan({ flags, output, served }: Input<typeof Scan>): Promise<C
   let bytes = 0;
   const entries: object[] = [];
   const losses: Losses = new Map();
-  const { durationMs, undecided } = await scanAll(cluster, flags, (entry) => {
-    const { key, version } = entry;
-    bytes += key.length + entry.value.length + versionBytes;
+  const toLine = (entry: PagedEntry): string => {
+    if (output.quiet) return entry.key;
+    if (process.stdout.isTTY) return terminalLines(entry);
+    // Scripts rely on one line with two columns for each key.
+    countLosses(entry, losses);
+    return entryLine(entry);
+  };
+  const { durationMs, undecided } = await scanAll(cluster, flags, (page) => {
+    for (const { key, value } of page) bytes += key.length + value.length + versionBytes;
     served?.checkSize(bytes);
-    if (output.json) entries.push({ key, ...jsonFields(entry), version });
-    else if (output.quiet) output.line(key);
-    else if (process.stdout.isTTY) output.line(terminalLines(entry));
-    else {
-      // Scripts rely on one line with two columns for each key.
-      output.line(entryLine(entry));
-      countLosses(entry, losses);
-    }
+    if (output.json)
+      for (const entry of page)
+        entries.push({ key: entry.key, ...jsonFields(entry), version: entry.version });
+    else if (page.length > 0) output.line(page.map(toLine).join('\n'));
   });
   if (undecided.length > 0) output.note(describeUndecided(undecided.length));
   if (losses.size > 0) output.note(describeLosses(losses, cluster, flags));
@@ -70,7 +73,7 @@ async function runScan({ flags, output, served }: Input<typeof Scan>): Promise<C
   return { json, text: () => [], names: [] };
 }
 
-async function scanAll(cluster: Cluster, flags: ScanFlags, onEntry: (entry: Entry) => void) {
+async function scanAll(cluster: Cluster, flags: ScanFlags, onPage: (page: PagedEntry[]) => void) {
   const prefix = flags.prefix === undefined ? {} : { prefix: flags.prefix };
   const limit = flags.limit === undefined ? {} : { limit: flags.limit };
   const undecided = new Set<number>();
@@ -82,8 +85,8 @@ async function scanAll(cluster: Cluster, flags: ScanFlags, onEntry: (entry: Entr
   };
   const { aheadMs } = readJump(cluster.paths.root);
   const scan = async (db: Db, options: ScanOptions) => {
-    for await (const entry of scanUserEntries(db, { ...options, ...range }))
-      onEntry(withMachineTime(entry, aheadMs));
+    for await (const page of pagesOf(scanUserEntries(db, { ...options, ...range })))
+      onPage(page.map((entry) => withMachineTime(entry, aheadMs)));
   };
   const { durationMs } = await runOperation(flags, scan, cluster);
   return { durationMs, undecided: [...undecided].sort((a, b) => a - b) };
@@ -97,7 +100,7 @@ function describeUndecided(count: number): string {
   );
 }
 
-function entryLine(entry: Entry): string {
+function entryLine(entry: PagedEntry): string {
   return `${printable(entry.key)}\t${valueText(entry)}`;
 }
 
@@ -106,7 +109,7 @@ function valueText({ text, value }: Pick<ReadResult, 'text' | 'value'>): string 
   return text === null ? `(${value.length} bytes)` : oneLine(text);
 }
 
-function terminalLines(entry: Entry): string {
+function terminalLines(entry: PagedEntry): string {
   const { key, expiresAt, siblings = [] } = entry;
   const first = entryLine(entry) + (expiresAt ? `\t(${expiryText(expiresAt)})` : '');
   const others = siblings
@@ -115,7 +118,7 @@ function terminalLines(entry: Entry): string {
   return [first, ...others].join('\n');
 }
 
-function countLosses(entry: Entry, losses: Losses): void {
+function countLosses(entry: PagedEntry, losses: Losses): void {
   const { key, text, expiresAt, siblings } = entry;
   const add = (what: string): void => {
     const known = losses.get(what);

@@ -144,13 +144,14 @@ it('keeps the expiry while all clocks are wrong', async () => {
   const { expiresAt } = await db.get('skewed', slowly);
   await select('skewed');
   await field('Value').fill('b');
-  await lab.succeed(['skew', 'all', '50m', '--behind']);
-  // The nodes need a moment to learn each other's clocks.
   const probe = async () => {
     await db.put('probe', 'a', { ...slowly, ttlMs: hourMs });
     return Number((await db.get('probe', slowly)).expiresAt) - Date.now();
   };
-  await expect.poll(probe, patient).toBeLessThan(hourMs / 2);
+  const before = await probe();
+  await lab.succeed(['skew', 'all', '50m', '--behind']);
+  // The nodes need a moment to learn each other's clocks.
+  await expect.poll(probe, patient).toBeLessThan(before - hourMs / 2);
   await see('.command', /--ttl 13\d\d\ds/);
   await write();
   await expectStored('skewed', 'b');

@@ -154,6 +154,8 @@ it('draws the writes that fail for lack of a quorum', async () => {
   await page.getByRole('tab', { name: 'Keys' }).click();
   await page.getByLabel('Key', { exact: true }).fill('x');
   await goTo('put x at quorum: failed');
+  // In this window, the replicas of a key take the room of the charts.
+  await page.getByRole('tab', { name: 'Nodes' }).click();
   const moment = page.getByLabel('Moment');
   await moment.fill(String(Math.round(Number(await moment.inputValue()) - 200)));
   await see('.readings .failed', /failed [1-9]/);

@@ -37,9 +37,8 @@ test.each([
 ])('a file with %s means the same', async (_, content) => {
   const found = await validate(content);
   expect(found).toEqual(header);
-  const values: string[] = [];
-  for await (const entry of readEntries(path)) values.push(Buffer.from(entry.value).toString());
-  expect(values).toEqual([value, 'x']);
+  const entries = (await Array.fromAsync(readEntries(path))).flat();
+  expect(entries.map((entry) => Buffer.from(entry.value).toString())).toEqual([value, 'x']);
 });
 
 const plain = { key: 'b', text: '' };

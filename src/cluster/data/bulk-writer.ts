@@ -7,6 +7,7 @@ import { limits } from '../../core/model/limits.ts';
 import type { Db } from '../../database/client/api.ts';
 import { can } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import type { Pages } from '../../foundation/pages.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { formatDuration } from '../../foundation/units.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
@@ -49,13 +50,13 @@ export interface Writing {
  * were sent, so that the numbers in the error are final.
  */
 export async function writeEntries(
-  entries: AsyncIterable<MovedEntry>,
+  pages: Pages<MovedEntry>,
   destination: Destination,
   writing: Writing,
 ): Promise<number> {
   const writer = new Writer(destination, writing);
   try {
-    await writeInOrder(entries, writer);
+    await writeInOrder(pages, writer);
     return writer.written;
   } catch (cause) {
     await writer.stop(cause);

@@ -4,6 +4,7 @@
 import type { Db } from '../../database/client/api.ts';
 import type { WriteCheck } from '../../database/etcd/write-check.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import type { Pages } from '../../foundation/pages.ts';
 import {
   batchKeysMax,
   type Destination,
@@ -30,7 +31,7 @@ export interface CheckedDestination extends Destination {
 const listedMax = 1000;
 
 export async function checkEntries(
-  entries: AsyncIterable<MovedEntry>,
+  pages: Pages<MovedEntry>,
   to: CheckedDestination,
   checking: Pick<Writing, 'remarks' | 'progress'> & { readonly prefix: string },
 ): Promise<Counts> {
@@ -54,12 +55,13 @@ export async function checkEntries(
     const found = await ifPermitted(Promise.all(visible.map(exists)));
     overwritten = found && overwritten + found.filter(Boolean).length;
   };
-  for await (const entry of entries) {
-    checkEntry(entry, to);
-    if (!remarks.admit(entry, to)) continue;
-    if (largest === undefined || sizeOf(entry) > sizeOf(largest)) largest = entry;
-    if (waiting.push({ key: entry.key, line: entry.line }) === batchKeysMax) await checkWaiting();
-  }
+  for await (const page of pages)
+    for (const entry of page) {
+      checkEntry(entry, to);
+      if (!remarks.admit(entry, to)) continue;
+      if (largest === undefined || sizeOf(entry) > sizeOf(largest)) largest = entry;
+      if (waiting.push({ key: entry.key, line: entry.line }) === batchKeysMax) await checkWaiting();
+    }
   await checkWaiting();
   if (check && largest) await sendOrSplit([largest], () => check.checkSize(sizeOf(largest)));
   return { keys, overwritten };

@@ -1,5 +1,6 @@
-// `dsys copy`: copies keys between clusters, whatever their engines are, and from or to a file. For a
-// cluster, it reads the source twice: first to check every entry (check-entries.ts), then to write them
+// `dsys copy`: copies keys between clusters, whatever their engines are, and from or to a file. The source
+// goes to a temporary file first, because its reading may start over or fail, and must not wait for the
+// destination. For a cluster, every entry of that file is checked (check-entries.ts) before any is written
 // (bulk-writer.ts).
 
 import { existsSync, statSync } from 'node:fs';
@@ -17,23 +18,23 @@ import {
 } from '../../foundation/errors.ts';
 import { clusterNames } from '../../foundation/home/home.ts';
 import { adviceForCluster } from '../../foundation/invocation.ts';
+import type { Pages } from '../../foundation/pages.ts';
 import { count } from '../../foundation/phrases.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import { type Cluster, kindOf, openCluster } from '../cluster.ts';
 import { connectTo } from '../connection.ts';
 import { adviceWithoutFlags, diagnosed } from '../faults/cluster-facts.ts';
-import { LineFile } from '../processes/line-file.ts';
 import { writeEntries } from './bulk-writer.ts';
 import { type CheckedDestination, type Counts, checkEntries } from './check-entries.ts';
 import { type MovedEntry, rulesOfCluster } from './entry.ts';
-import { formatEntry, parseSavedEntry, readLines } from './entry-lines.ts';
-import { type Exporting, expectExportFile, exportToFile } from './export-file.ts';
+import { EntrySpool } from './entry-spool.ts';
+import { ExportDraft, type Exporting, expectExportFile } from './export-file.ts';
 import { asWriteError } from './file-draft.ts';
 import type { FileOptions, Loss } from './formats.ts';
 import { type DataWarning, Remarks, refuseLosses } from './remarks.ts';
 import { expectSnapshot, isPath, isSnapshot } from './snapshot.ts';
 import { readSourceCluster } from './source-cluster.ts';
-import { isSnapshotFile, openSourceFile } from './source-file.ts';
+import { isSnapshotFile, readSourceFile } from './source-file.ts';
 
 interface CopyOptions extends FileOptions, Exporting {
   readonly prefix: string;
@@ -56,8 +57,14 @@ interface Source {
   readonly warnings: readonly DataWarning[];
   /** Whether the entries are those of one instant. Undefined if a file does not say. */
   readonly consistent?: boolean | undefined;
-  /** Each call reads the selected entries again. */
-  read(): AsyncIterable<MovedEntry>;
+}
+
+interface Sink {
+  /** Holds its temporary files. */
+  readonly directory: TemporaryDirectory;
+  /** Replaces any earlier entries. The destination does not change yet. */
+  save(pages: Pages<MovedEntry>): Promise<void>;
+  finish(): Promise<Written>;
 }
 
 /** A cluster, or the path of a file. */
@@ -71,25 +78,23 @@ export async function copyKeys(from: string, to: string, options: CopyOptions): 
   const isExport = to === '-' || (isPath(to) && !to.includes('://'));
   const copy = async (origin: Origin): Promise<Copied> => {
     expectUsedFlags(origin, isExport, options);
-    const write = await (isExport ? prepareFile(to, options) : prepareCluster(origin, to, options));
-    const name = from === '-' ? 'stdin' : from;
-    options.progress.begin(`reading ${name}`);
-    return withSource(
-      origin,
-      { ...options, name },
-      async ({ kind, consistent, warnings, read }) => {
-        refuseLosses(warnings, options.allow);
-        const written = await write(read);
-        const destination = isExport ? 'file' : 'cluster';
-        return {
-          source: kind,
-          destination,
-          consistent,
-          ...written,
-          warnings: [...warnings, ...written.warnings, ...emptyPrefix(written, options)],
-        };
-      },
-    );
+    const sink = isExport ? fileSink(to, options) : await clusterSink(origin, to, options);
+    try {
+      const name = from === '-' ? 'stdin' : from;
+      options.progress.begin(`reading ${name}`);
+      const { kind, consistent, warnings } = await readSource(origin, { ...options, name }, sink);
+      refuseLosses(warnings, options.allow);
+      const written = await sink.finish();
+      return {
+        source: kind,
+        destination: isExport ? 'file' : 'cluster',
+        consistent,
+        ...written,
+        warnings: [...warnings, ...written.warnings, ...emptyPrefix(written, options)],
+      };
+    } finally {
+      await sink.directory.remove();
+    }
   };
   try {
     return await (from === '-' ? withStdinFile(options, copy) : copy(await findOrigin(from)));
@@ -124,29 +129,25 @@ async function findOrigin(from: string): Promise<Origin> {
   });
 }
 
-/** A source is read several times, so stdin is saved to a file first. */
-function withStdinFile(
+/** The beginning of a file is read several times to find its format, so stdin is saved first. */
+async function withStdinFile(
   { stdin }: CopyOptions,
   work: (path: string) => Promise<Copied>,
 ): Promise<Copied> {
-  return withTemporaryFile('stdin', (path) => writeFile(path, stdin()), work);
-}
-
-async function withTemporaryFile<Saved>(
-  name: string,
-  save: (path: string) => Promise<Saved>,
-  work: (path: string, saved: Saved) => Promise<Copied>,
-): Promise<Copied> {
   const directory = new TemporaryDirectory(join(tmpdir(), 'dsys-copy-'));
-  const path = join(directory.path, name);
+  const path = join(directory.path, 'stdin');
   try {
-    const saved = await save(path).catch((cause: unknown) => {
-      throw asWriteError(path, cause, 'set TMPDIR to another directory');
-    });
-    return await work(path, saved);
+    await inTemporaryFile(path, writeFile(path, stdin()));
+    return await work(path);
   } finally {
     await directory.remove();
   }
+}
+
+function inTemporaryFile(path: string, writing: Promise<void>): Promise<void> {
+  return writing.catch((cause: unknown) => {
+    throw asWriteError(path, cause, 'set TMPDIR to another directory');
+  });
 }
 
 /** At most one side is a file other than a snapshot, so it is clear which side the flags describe. */
@@ -191,7 +192,7 @@ function holdsSnapshot(path: string): boolean {
   }
 }
 
-function prepareFile(path: string, options: CopyOptions) {
+function fileSink(path: string, options: CopyOptions): Sink {
   const file = expectExportFile(path, options.format);
   // With its arguments in the wrong order, the command would otherwise destroy a backup.
   if (holdsSnapshot(path))
@@ -200,18 +201,24 @@ function prepareFile(path: string, options: CopyOptions) {
       message: `${path} is a snapshot, which an export does not replace`,
       hint: 'name another file; to load the snapshot, put it before the cluster',
     });
-  const approveExport = (checked: Checked) => {
-    const replaces = path !== '-' && existsSync(path) && statSync(path).size > 0;
-    const question = `replace ${path} by an export of ${count(checked.keys, 'key')}?`;
-    return approve(checked, replaces ? question : null, options);
+  const draft = new ExportDraft(file, options);
+  const { directory } = draft;
+  return {
+    directory,
+    save: (pages) =>
+      path === '-' ? inTemporaryFile(directory.path, draft.write(pages)) : draft.write(pages),
+    async finish() {
+      const { result } = draft;
+      const replaces = path !== '-' && existsSync(path) && statSync(path).size > 0;
+      const question = `replace ${path} by an export of ${count(result.keys, 'key')}?`;
+      await approve(result, replaces ? question : null, options);
+      await draft.finish();
+      return { ...result, overwritten: null };
+    },
   };
-  return async (read: Source['read']): Promise<Written> => ({
-    ...(await exportToFile(read(), file, options, approveExport)),
-    overwritten: null,
-  });
 }
 
-async function prepareCluster(origin: Origin, name: string, options: CopyOptions) {
+async function clusterSink(origin: Origin, name: string, options: CopyOptions): Promise<Sink> {
   const to = await openCluster(name).catch((cause: unknown) => {
     if (!(cause instanceof DsysError) || cause.code !== 'cluster-not-found') throw cause;
     throw cause.with({
@@ -223,59 +230,33 @@ async function prepareCluster(origin: Origin, name: string, options: CopyOptions
       `${to.paths.name} cannot be copied to itself`,
       advice`name two clusters; ${dsys`ls`} lists them`,
     );
-  return (read: Source['read']) => copyEntries(read, to, options);
+  const spool = new EntrySpool();
+  return {
+    directory: spool.directory,
+    save: (pages) => inTemporaryFile(spool.path, spool.write(pages)),
+    finish: () => copyEntries(spool, to, options),
+  };
 }
 
-async function withSource(
-  origin: Origin,
-  options: CopyOptions,
-  work: (source: Source) => Promise<Copied>,
-): Promise<Copied> {
-  if (typeof origin !== 'string') return withClusterSource(origin, options, work);
-  const file = await openSourceFile(origin, options);
-  return work({ ...file, read: () => file.read(options.prefix) });
+async function readSource(origin: Origin, options: CopyOptions, { save }: Sink): Promise<Source> {
+  if (typeof origin === 'string') return readSourceFile(origin, options, save);
+  try {
+    return { kind: 'cluster', ...(await readSourceCluster(origin, options, save)) };
+  } catch (cause) {
+    throw attributed('from', origin, cause);
+  }
 }
 
-/** The keys go to a file first, because the reading may start over, and must not wait for the destination. */
-function withClusterSource(
-  cluster: Cluster,
-  options: CopyOptions,
-  work: (source: Source) => Promise<Copied>,
-): Promise<Copied> {
-  const save = (path: string) =>
-    readSourceCluster(cluster, options, async (entries) => {
-      const file = new LineFile(path);
-      try {
-        for await (const entry of entries) file.write(formatEntry(entry));
-      } finally {
-        file.close();
-      }
-    }).catch((cause: unknown) => {
-      throw attributed('from', cluster, cause);
-    });
-  return withTemporaryFile('keys', save, (path, reading) => {
-    async function* read(): AsyncGenerator<MovedEntry> {
-      // Messages must not name the lines of a file that the user has never seen.
-      for await (const line of readLines(path)) yield { ...parseSavedEntry(line), line: undefined };
-    }
-    return work({ kind: 'cluster', ...reading, read });
-  });
-}
-
-function copyEntries(
-  read: () => AsyncIterable<MovedEntry>,
-  cluster: Cluster,
-  options: CopyOptions,
-): Promise<Written> {
+function copyEntries(spool: EntrySpool, cluster: Cluster, options: CopyOptions): Promise<Written> {
   return withDestination(cluster, async (to) => {
     const expected = new Remarks();
-    const counts = await checkEntries(read(), to, { ...options, remarks: expected });
+    const counts = await checkEntries(spool.read(), to, { ...options, remarks: expected });
     const checked = { ...counts, warnings: expected.warnings };
     await approve(checked, overwriteQuestion(cluster, counts), options);
     if (options.dryRun) return checked;
     const remarks = new Remarks();
     const keys = await options.interruptible((signal) =>
-      writeEntries(read(), to, { ...options, keys: counts.keys, remarks, signal }),
+      writeEntries(spool.read(), to, { ...options, keys: counts.keys, remarks, signal }),
     );
     return { ...counts, keys, warnings: remarks.warnings };
   });

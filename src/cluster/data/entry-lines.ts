@@ -9,6 +9,7 @@ import { argumentError, DsysError, errorMessage } from '../../foundation/errors.
 import { isObject } from '../../foundation/input/arguments.ts';
 import { findStrayInSyntax } from '../../foundation/input/characters.ts';
 import { plainPieces, wholeLines } from '../../foundation/input/text-file.ts';
+import { paginate } from '../../foundation/pages.ts';
 import { yieldToEventLoop } from '../wait-until.ts';
 import type { MovedEntry } from './entry.ts';
 
@@ -21,13 +22,9 @@ export interface Line {
 
 export const savedFields = ['key', 'text', 'bytes', 'expiresAt', 'siblings'];
 
-export function formatEntry({
-  key,
-  expiresAt,
-  siblings,
-  ...value
-}: Omit<Entry, 'version' | 'json'>): string {
-  return JSON.stringify({ key, ...encoded(value), expiresAt, siblings: siblings?.map(encoded) });
+export function formatEntry(entry: Omit<Entry, 'version' | 'json'>): string {
+  const { key, expiresAt, siblings } = entry;
+  return JSON.stringify({ key, ...encoded(entry), expiresAt, siblings: siblings?.map(encoded) });
 }
 
 /** Encodes a value as text if possible, and otherwise as Base64. */
@@ -36,7 +33,7 @@ function encoded({ text, value }: Pick<Entry, 'text'> & { value: Uint8Array | nu
 }
 
 /** The lines that are not blank. */
-export async function* readLines(path: string): AsyncGenerator<Line> {
+export function* readLines(path: string): Generator<Line> {
   let line = 0;
   for (const piece of wholeLines(plainPieces(path), path)) {
     for (const whole of piece.replace(/\n$/, '').split('\n')) {
@@ -44,6 +41,13 @@ export async function* readLines(path: string): AsyncGenerator<Line> {
       const text = whole.trim();
       if (text !== '') yield { line, text };
     }
+  }
+}
+
+/** Files are read synchronously, so the event loop gets a turn after each page. */
+export async function* inPages(entries: Iterable<MovedEntry>): AsyncGenerator<MovedEntry[]> {
+  for (const page of paginate(entries)) {
+    yield page;
     await yieldToEventLoop();
   }
 }

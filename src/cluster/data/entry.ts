@@ -11,11 +11,12 @@ import { type ConflictRules, policyOf } from '../../core/model/control-row.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { Entry, ReadResult } from '../../database/client/api.ts';
 import { type ClusterKind, can } from '../../database/client/capabilities.ts';
-import { checkKey, checkValue } from '../../database/client/dispatch/requests.ts';
+import { checkKey, checkValueSize } from '../../database/client/dispatch/requests.ts';
 import { isReserved } from '../../database/etcd/values.ts';
 import { DsysError, type ErrorCode } from '../../foundation/errors.ts';
 import { readJump } from '../../foundation/home/clock-file.ts';
 import type { ClusterConfig } from '../../foundation/home/settings.ts';
+import type { Pages } from '../../foundation/pages.ts';
 import { shortened } from '../../foundation/phrases.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
@@ -55,8 +56,8 @@ export function checkEntry(entry: MovedEntry, { kind }: StoreRules): void {
   const { key, value, siblings = [], expiresAt } = entry;
   try {
     checkKey(key);
-    for (const each of [value, ...siblings.flatMap((sibling) => sibling.value ?? [])])
-      checkValue(each);
+    checkValueSize(value);
+    for (const sibling of siblings) if (sibling.value !== null) checkValueSize(sibling.value);
   } catch (cause) {
     throw cause instanceof DsysError ? refusal(entry, cause.code, `: ${cause.message}`) : cause;
   }
@@ -114,10 +115,10 @@ export function hasExpired({ expiresAt, siblings }: MovedEntry): boolean {
  */
 export async function* onMachineTime(
   { paths }: Cluster,
-  entries: AsyncIterable<ExportedEntry>,
-): AsyncGenerator<ExportedEntry> {
+  pages: Pages<ExportedEntry>,
+): Pages<ExportedEntry> {
   const { aheadMs } = readJump(paths.root);
-  for await (const entry of entries) yield withMachineTime(entry, aheadMs);
+  for await (const page of pages) yield page.map((entry) => withMachineTime(entry, aheadMs));
 }
 
 export function withMachineTime<Held extends Pick<Entry, 'expiresAt'>>(

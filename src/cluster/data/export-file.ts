@@ -2,10 +2,11 @@
 // temporary file first. So a table has only the columns that it needs, and if the source fails, a pipe gets
 // nothing.
 
-import { accessSync, constants, existsSync, statSync } from 'node:fs';
+import { accessSync, constants, createReadStream, existsSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { argumentError, usageError } from '../../foundation/errors.ts';
+import type { Pages } from '../../foundation/pages.ts';
 import { LineFile } from '../processes/line-file.ts';
 import type { WaitProgress } from '../wait-until.ts';
 import { hasExpired, type MovedEntry, nameOf } from './entry.ts';
@@ -27,10 +28,10 @@ export interface Exporting {
   readonly dryRun: boolean;
   readonly progress: WaitProgress;
   /** Writes to stdout, and resolves when that can take more. */
-  print(text: string): Promise<void>;
+  print(piece: string | Uint8Array): Promise<void>;
 }
 
-const pieceChars = 64 << 10;
+const pieceBytes = 1 << 20;
 
 /** Checks the destination, so that a mistake is found before the source is read. */
 export function expectExportFile(path: string, named: Format | undefined): ExportFile {
@@ -59,81 +60,90 @@ interface Exported {
   readonly warnings: readonly DataWarning[];
 }
 
-/** Nothing is written if `approve` rejects. */
-export async function exportToFile(
-  entries: AsyncIterable<MovedEntry>,
-  { path, format }: ExportFile,
-  { dryRun, progress, print }: Exporting,
-  approve: (result: Exported) => Promise<void>,
-) {
-  const draft = new FileDraft(path === '-' || dryRun ? join(tmpdir(), 'dsys-export') : path);
-  try {
-    const records = new Records(join(draft.directory.path, 'records'), format);
-    await records.collect(entries, progress);
-    const result = { keys: records.keys, warnings: records.remarks.warnings };
-    await approve(result);
-    if (dryRun) return result;
-    if (path === '-') for await (const piece of records.pieces()) await print(piece);
-    else await draft.publish(records.pieces());
-    return result;
-  } finally {
-    await draft.directory.remove();
-  }
-}
-
-/** The temporary file. Each of its lines is a JSON object with the fields or cells of one entry. */
-class Records {
-  readonly remarks = new Remarks();
-  keys = 0;
-  readonly #path: string;
-  readonly #isArray: boolean;
+export class ExportDraft extends FileDraft {
+  #remarks = new Remarks();
+  #keys = 0;
+  readonly #file: ExportFile;
+  readonly #exporting: Exporting;
   /** Null for JSON. */
   readonly #separator: string | null;
   readonly #columns = new Set<string>();
+  /** Each of its lines is a JSON object with the fields or cells of one entry. */
+  readonly #records = join(this.directory.path, 'records');
 
-  constructor(path: string, format: ExportFormat) {
-    this.#path = path;
-    this.#isArray = format === 'json';
-    this.#separator = { csv: ',', tsv: '\t', json: null, jsonl: null }[format];
+  constructor(file: ExportFile, exporting: Exporting) {
+    super(file.path === '-' || exporting.dryRun ? join(tmpdir(), 'dsys-export') : file.path);
+    this.#file = file;
+    this.#exporting = exporting;
+    this.#separator = { csv: ',', tsv: '\t', json: null, jsonl: null }[file.format];
   }
 
-  async collect(entries: AsyncIterable<MovedEntry>, progress: WaitProgress): Promise<void> {
-    const file = new LineFile(this.#path);
+  get result(): Exported {
+    return { keys: this.#keys, warnings: this.#remarks.warnings };
+  }
+
+  /** Replaces any earlier entries. */
+  async write(pages: Pages<MovedEntry>): Promise<void> {
+    this.#keys = 0;
+    this.#remarks = new Remarks();
+    this.#columns.clear();
+    const comma = this.#file.format === 'json' ? ',' : '';
+    const file = new LineFile(this.#records);
+    // A record is written when the next one has come, because the last one gets no comma.
+    let last: string | undefined;
     try {
-      for await (const entry of entries) {
-        if (!isUserKey(entry.key)) continue;
-        if (hasExpired(entry)) this.remarks.add('expired', nameOf(entry));
-        else if (isLargeCollection(entry)) this.remarks.add('collections', nameOf(entry));
-        else {
-          file.write(JSON.stringify(this.#toRecord(entry)));
-          if (++this.keys % 1000 === 0) progress.begin(`reading the keys: ${this.keys}`);
+      for await (const page of pages) {
+        for (const entry of page.filter((each) => this.#admit(each))) {
+          if (last !== undefined) file.write(last + comma);
+          last = JSON.stringify(this.#toRecord(entry));
+          this.#keys += 1;
         }
+        this.#exporting.progress.begin(`reading the keys: ${this.#keys}`);
       }
+      if (last !== undefined) file.write(last);
     } finally {
       file.close();
     }
   }
 
+  async finish(): Promise<void> {
+    if (this.#exporting.dryRun) return;
+    if (this.#file.path !== '-') return this.publish(this.#pieces());
+    for await (const piece of this.#pieces()) await this.#exporting.print(piece);
+  }
+
+  #admit(entry: MovedEntry): boolean {
+    if (!isUserKey(entry.key)) return false;
+    const loss = hasExpired(entry) ? 'expired' : isLargeCollection(entry) && 'collections';
+    if (loss) this.#remarks.add(loss, nameOf(entry));
+    return !loss;
+  }
+
   #toRecord(entry: MovedEntry): object {
     if (this.#separator === null) return { key: entry.key, ...jsonFields(entry) };
-    if (entry.siblings) this.remarks.add('table-siblings', nameOf(entry));
+    if (entry.siblings) this.#remarks.add('table-siblings', nameOf(entry));
     const cells = toCells(entry);
     for (const column of extraColumns) if (cells[column] !== '') this.#columns.add(column);
     return cells;
   }
 
-  async *pieces(): AsyncGenerator<string> {
-    const separator = this.#separator;
+  async *#pieces(): AsyncGenerator<string | Buffer> {
+    if (this.#separator !== null) return yield* this.#rows(this.#separator);
+    const isArray = this.#file.format === 'json';
+    if (isArray) yield '[\n';
+    yield* createReadStream(this.#records, { highWaterMark: pieceBytes });
+    if (isArray) yield ']\n';
+  }
+
+  *#rows(separator: string): Generator<string> {
     const extra = extraColumns.filter((column) => this.#columns.has(column));
-    let piece = this.#isArray ? '[\n' : '';
-    if (separator) piece = `${['key', 'value', ...extra].join(separator)}\n`;
-    for await (const { line, text } of readLines(this.#path)) {
-      piece += separator ? formatRow(JSON.parse(text), extra, separator) : text;
-      piece += this.#isArray && line < this.keys ? ',\n' : '\n';
-      if (piece.length < pieceChars) continue;
+    let piece = `${['key', 'value', ...extra].join(separator)}\n`;
+    for (const { text } of readLines(this.#records)) {
+      piece += `${formatRow(JSON.parse(text), extra, separator)}\n`;
+      if (piece.length < pieceBytes) continue;
       yield piece;
       piece = '';
     }
-    yield this.#isArray ? `${piece}]\n` : piece;
+    yield piece;
   }
 }

@@ -6,7 +6,6 @@ import { argumentError, DsysError } from '../../foundation/errors.ts';
 import { isObject } from '../../foundation/input/arguments.ts';
 import { plainPieces } from '../../foundation/input/text-file.ts';
 import { listSome } from '../../foundation/phrases.ts';
-import { yieldToEventLoop } from '../wait-until.ts';
 import { type MovedEntry, nameOf } from './entry.ts';
 import {
   badField,
@@ -36,22 +35,17 @@ const ownFields = new Map(
 );
 const example = 'write one object for each key, such as {"key":"user:1","value":"Alice"}';
 
-export async function* readJson(
+export function* readJson(
   path: string,
   options: FileOptions,
   remarks: Remarks,
-): AsyncGenerator<MovedEntry> {
+): Generator<MovedEntry> {
   const open = () => new JsonCursor(plainPieces(path, options.encoding));
   const preview = open();
   const cursor = open();
   try {
     const shape = findShape(preview, path, options);
-    let count = 0;
-    while (cursor.peek() !== '')
-      for (const entry of takeEntries(cursor, shape, options, remarks)) {
-        yield entry;
-        if (++count % 1000 === 0) await yieldToEventLoop();
-      }
+    while (cursor.peek() !== '') yield* takeEntries(cursor, shape, options, remarks);
   } catch (cause) {
     throw cause instanceof DsysError && cause.hint === '' ? cause.with({ hint: example }) : cause;
   } finally {

@@ -2,30 +2,31 @@
 // the file: a Bloom filter finds the keys that may have occurred before, and a second reading decides.
 
 import { hash } from 'node:crypto';
+import type { Pages } from '../../foundation/pages.ts';
 import { type MovedEntry, nameOf } from './entry.ts';
 import { badLine } from './entry-lines.ts';
 
-/** With ten million keys, about one in a hundred is suspected without reason. */
+/** One in a hundred files of a million keys has a false suspect. Of ten million keys, one in 1,500 is one. */
 const filterBits = 2 ** 27;
-const hashesPerKey = 3;
+const hashesPerKey = 5;
 const suspectsMax = 100_000;
 
-/** Passes each entry to `visit`. Rejects if a key occurs twice. */
-export async function visitUnique(
-  read: () => AsyncIterable<MovedEntry>,
-  visit: (entry: MovedEntry) => void,
-): Promise<void> {
+/** Passes the pages on. Throws if a key occurs twice, at the latest after the last page. */
+export async function* expectUnique(
+  pages: Pages<MovedEntry>,
+  readAgain: () => Pages<MovedEntry>,
+): Pages<MovedEntry> {
   const filter = new Uint8Array(filterBits / 8);
   const suspects = new Set<string>();
-  for await (const entry of read()) {
-    visit(entry);
-    if (!addTo(filter, entry.key)) suspects.add(entry.key);
-    if (suspects.size === suspectsMax) {
-      await refuseRepeats(suspects, read());
+  for await (const page of pages) {
+    for (const { key } of page) if (!addTo(filter, key)) suspects.add(key);
+    if (suspects.size >= suspectsMax) {
+      await refuseRepeats(suspects, readAgain());
       suspects.clear();
     }
+    yield page;
   }
-  if (suspects.size > 0) await refuseRepeats(suspects, read());
+  if (suspects.size > 0) await refuseRepeats(suspects, readAgain());
 }
 
 /** Returns true if the key is certainly new. */
@@ -43,17 +44,18 @@ function addTo(filter: Uint8Array, key: string): boolean {
 
 async function refuseRepeats(
   suspects: ReadonlySet<string>,
-  entries: AsyncIterable<MovedEntry>,
+  pages: Pages<MovedEntry>,
 ): Promise<void> {
   const lines = new Map<string, number>();
-  for await (const { key, line = 0 } of entries) {
-    const first = lines.get(key);
-    if (first !== undefined)
-      throw badLine(
-        line,
-        `repeats the key of line ${first}: ${nameOf({ key })}`,
-        'delete one of the two',
-      );
-    if (suspects.has(key)) lines.set(key, line);
-  }
+  for await (const page of pages)
+    for (const { key, line = 0 } of page) {
+      const first = lines.get(key);
+      if (first !== undefined)
+        throw badLine(
+          line,
+          `repeats the key of line ${first}: ${nameOf({ key })}`,
+          'delete one of the two',
+        );
+      if (suspects.has(key)) lines.set(key, line);
+    }
 }

@@ -15,6 +15,7 @@ import { Survivor } from '../../database/storage/survivor.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { readJump } from '../../foundation/home/clock-file.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
+import { type Pages, paginate } from '../../foundation/pages.ts';
 import { groupOfKey, hashText } from '../../foundation/wire/key-hash.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { readEvents } from '../events.ts';
@@ -76,7 +77,7 @@ function noData({ paths }: Cluster, nodes: readonly string[], damage: string[] =
 export async function rescueEntries(
   cluster: Cluster,
   { from, scratch }: { readonly from: readonly string[]; readonly scratch: string },
-  write: (entries: AsyncIterable<ExportedEntry>) => Promise<void>,
+  write: (pages: Pages<ExportedEntry>) => Promise<void>,
 ): Promise<RescueReport> {
   // By default, V8 lets garbage grow to three times the live heap. This is the limit that nodes have.
   setFlagsFromString('--heap-growing-percent=30');
@@ -172,25 +173,25 @@ async function openSurvivor({ paths }: Cluster, node: string, scratch: string): 
 async function* storedEntries(
   { partitions }: Rescue,
   disks: ReadonlyMap<string, Survivor>,
-): AsyncGenerator<Iterable<ScanEntry>> {
+): Pages<ScanEntry> {
   for (const [group, partition] of partitions) {
-    yield partition.loadedEntries();
+    yield* paginate(partition.loadedEntries());
     for await (const rows of disks.get(partition.replica.node)?.items(group) ?? [])
       yield rows.flatMap((row) => partition.unchangedEntry(row) ?? []);
   }
 }
 
 async function* exportAll(
-  batches: AsyncIterable<Iterable<ScanEntry>>,
+  pages: Pages<ScanEntry>,
   read: (key: string) => Uint8Array | null | undefined,
   onLostCollection: (key: string) => void,
-): AsyncGenerator<ExportedEntry> {
-  for await (const batch of batches)
-    for (const stored of batch) {
+): Pages<ExportedEntry> {
+  for await (const page of pages)
+    for (const stored of page) {
       const { key, value } = stored;
       const entry = { key, value, text: textOf(value), ...optionalReadFields(key, stored) };
       const entries = await exportRescued(entry, read);
       if (entries === null) onLostCollection(key);
-      else yield* entries;
+      else yield entries;
     }
 }

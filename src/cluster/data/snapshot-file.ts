@@ -13,11 +13,13 @@ import {
   settingNames,
 } from '../../foundation/home/settings.ts';
 import { isObject } from '../../foundation/input/arguments.ts';
+import type { Pages } from '../../foundation/pages.ts';
 import { checkEntry, findSiblingLoss, type MovedEntry, rulesOfSettings } from './entry.ts';
 import {
   badLine,
   expectFields,
   type Fields,
+  inPages,
   parseLine,
   parseSavedEntry,
   parseText,
@@ -25,7 +27,7 @@ import {
   readLines,
 } from './entry-lines.ts';
 import type { DataWarning } from './remarks.ts';
-import { visitUnique } from './repeated-keys.ts';
+import { expectUnique } from './repeated-keys.ts';
 import { isUserKey } from './user-entries.ts';
 
 /** The version of the file format. Increase it when the meaning of the lines changes. */
@@ -56,31 +58,44 @@ export function isHeaderLine(text: string): boolean {
   return typeof fields?.format === 'number' && !('key' in fields);
 }
 
-/**
- * Reads the whole file. Rejects with the first error and its line. A restore also needs each entry to fit
- * the saved settings, whereas a copy checks only the entries that it selects, against its destination.
- */
-export async function validateSnapshot(path: string, { isCopy = false } = {}): Promise<Header> {
+/** Reads the whole file for a restore. Rejects with the first error and its line. */
+export async function validateSnapshot(path: string): Promise<Header> {
   const header = await readHeader(path);
   const rules = rulesOfSettings(header.settings);
-  let count = 0;
-  const visit = (entry: MovedEntry): void => {
-    if (isUserKey(entry.key)) count += 1;
-    if (isCopy) return;
+  const check = (entry: MovedEntry): void => {
     checkEntry(entry, rules);
     if (findSiblingLoss(entry, rules) === 'siblings')
       throw badLine(entry.line ?? 0, 'has siblings, but the settings give its key another policy');
   };
-  await visitUnique(() => readEntries(path), visit).catch((cause: unknown) => {
+  for await (const _ of readValidEntries(path, header, check));
+  return header;
+}
+
+/** Throws if the file is damaged, at the latest after the last page. */
+export async function* readValidEntries(
+  path: string,
+  header: Header,
+  check?: (entry: MovedEntry) => void,
+): Pages<MovedEntry> {
+  let count = 0;
+  try {
+    for await (const page of expectUnique(readEntries(path), () => readEntries(path))) {
+      for (const entry of page) {
+        if (isUserKey(entry.key)) count += 1;
+        check?.(entry);
+      }
+      yield page;
+    }
+  } catch (cause) {
     throw asDamage(path, cause);
-  });
-  if (count === header.keys) return header;
-  throw damaged(path, `it has ${count} of ${header.keys} keys that its first line announces`);
+  }
+  if (count !== header.keys)
+    throw damaged(path, `it has ${count} of ${header.keys} keys that its first line announces`);
 }
 
 export async function readHeader(path: string): Promise<Header> {
   try {
-    for await (const line of readLines(path)) {
+    for (const line of readLines(path)) {
       if (!isHeaderLine(line.text)) throw notASnapshot(path, line.line);
       const found = parseLine(line, (fields) => fields.format);
       if (found === format) return parseLine(line, parseHeader);
@@ -96,10 +111,8 @@ export async function readHeader(path: string): Promise<Header> {
   throw damaged(path, 'it is empty');
 }
 
-export async function* readEntries(path: string): AsyncGenerator<MovedEntry> {
-  const lines = readLines(path);
-  await lines.next();
-  for await (const line of lines) yield parseSavedEntry(line);
+export function readEntries(path: string): AsyncGenerator<MovedEntry[]> {
+  return inPages(readLines(path).drop(1).map(parseSavedEntry));
 }
 
 /** Repeats what the snapshot is known to lack, because it may be used much later, or by somebody else. */

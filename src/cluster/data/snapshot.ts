@@ -7,6 +7,7 @@ import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { advice, argumentError, DsysError, dsys } from '../../foundation/errors.ts';
 import { snapshotDirectory, snapshotExtension, snapshotNames } from '../../foundation/home/home.ts';
 import type { ClusterConfig } from '../../foundation/home/settings.ts';
+import type { Pages } from '../../foundation/pages.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { Cluster } from '../cluster.ts';
 import { adviceWithoutFlags, withDiagnosis } from '../faults/cluster-facts.ts';
@@ -64,8 +65,8 @@ async function writeSnapshot(
 ): Promise<Omit<Saved, 'snapshot'>> {
   const draft = new SnapshotDraft(path);
   try {
-    const write = (entries: AsyncIterable<ExportedEntry>) =>
-      draft.writeEntries(entries, rulesOfSettings(settingsOf(cluster)));
+    const write = (pages: Pages<ExportedEntry>) =>
+      draft.writeEntries(pages, rulesOfSettings(settingsOf(cluster)));
     const scratch = draft.directory.path;
     const rescue =
       from === null

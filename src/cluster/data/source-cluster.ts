@@ -9,6 +9,7 @@ import { scanLog } from '../../database/storage/recovery.ts';
 import { isSystemError } from '../../foundation/atomic-files.ts';
 import { advice, DsysError } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
+import type { Pages } from '../../foundation/pages.ts';
 import type { Cluster } from '../cluster.ts';
 import { kindOf } from '../cluster.ts';
 import { repairAdvice } from '../faults/cluster-facts.ts';
@@ -39,7 +40,7 @@ export async function readSourceCluster(
     prefix = '',
     allow = [],
   }: { readonly prefix?: string; readonly allow?: readonly Loss[] | undefined },
-  save: (entries: AsyncIterable<ExportedEntry>) => Promise<void>,
+  save: (pages: Pages<ExportedEntry>) => Promise<void>,
 ): Promise<ClusterReading> {
   const { openUnrecorded } = await import('../../database/client/open-client.ts');
   const { name, root } = cluster.paths;

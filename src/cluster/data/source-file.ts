@@ -1,42 +1,46 @@
-// Opens a file as the source of a copy: a snapshot, JSON, or a table. The whole file is validated
-// first, so that a bad line is found before anything is written.
+// Reads a file as the source of a copy: a snapshot, JSON, or a table. All of it is validated, whatever the
+// prefix selects.
 
 import { advice, argumentError, DsysError } from '../../foundation/errors.ts';
 import { plainPieces, textPieces, wholeLines } from '../../foundation/input/text-file.ts';
-import { yieldToEventLoop } from '../wait-until.ts';
+import type { Pages } from '../../foundation/pages.ts';
 import { type MovedEntry, nameOf } from './entry.ts';
-import { badLine } from './entry-lines.ts';
+import { badLine, inPages } from './entry-lines.ts';
 import { type FileOptions, formatOfName } from './formats.ts';
 import { readJson } from './json-file.ts';
 import { type DataWarning, Remarks } from './remarks.ts';
-import { visitUnique } from './repeated-keys.ts';
-import { isHeaderLine, readEntries, savedWarnings, validateSnapshot } from './snapshot-file.ts';
+import { expectUnique } from './repeated-keys.ts';
+import {
+  isHeaderLine,
+  readEntries,
+  readHeader,
+  readValidEntries,
+  savedWarnings,
+} from './snapshot-file.ts';
 import { exportSaved, isLargeCollection, isUserKey } from './user-entries.ts';
 
 export interface SourceFile {
   readonly kind: 'snapshot' | 'file';
   readonly consistent?: boolean | undefined;
   readonly warnings: readonly DataWarning[];
-  /** The entries whose keys have the prefix. Each call reads the file again. */
-  read(prefix: string): AsyncIterable<MovedEntry>;
 }
 
-type Reader = (path: string, options: FileOptions, remarks: Remarks) => AsyncIterable<MovedEntry>;
+type Reader = (path: string, options: FileOptions, remarks: Remarks) => Pages<MovedEntry>;
 
-export async function openSourceFile(path: string, options: FileOptions = {}): Promise<SourceFile> {
+/** Passes the entries with the prefix to `save`, which must discard them if their iteration throws. */
+export async function readSourceFile(
+  path: string,
+  options: FileOptions & { readonly prefix: string },
+  save: (pages: Pages<MovedEntry>) => Promise<void>,
+): Promise<SourceFile> {
   if (isSnapshotFile(path, options)) {
-    const header = await validateSnapshot(path, { isCopy: true });
-    const read = (prefix: string) => exportSaved(() => readEntries(path), prefix);
-    return {
-      kind: 'snapshot',
-      consistent: header.consistent,
-      warnings: savedWarnings(header),
-      read,
-    };
+    const header = await readHeader(path);
+    await save(exportSaved([readValidEntries(path, header), readEntries(path)], options.prefix));
+    return { kind: 'snapshot', consistent: header.consistent, warnings: savedWarnings(header) };
   }
-  return openOwnFile(path, options).catch((cause: unknown) => {
-    throw inFile(options.name ?? path, cause);
-  });
+  const remarks = new Remarks();
+  await save(readOwnFile(path, options, remarks));
+  return { kind: 'file', warnings: remarks.warnings };
 }
 
 /** A snapshot can have any name. */
@@ -62,22 +66,26 @@ function readStart(path: string, encoding: string | undefined): string {
   return '';
 }
 
-async function openOwnFile(path: string, options: FileOptions): Promise<SourceFile> {
-  const remarks = new Remarks();
-  const readAll = await findReader(path, options, remarks);
-  let readings = 0;
-  // Only the first reading counts the remarks.
-  const entries = () => readAll(path, options, readings++ === 0 ? remarks : new Remarks());
-  await visitUnique(entries, (entry) => {
+async function* readOwnFile(
+  path: string,
+  options: FileOptions & { readonly prefix: string },
+  remarks: Remarks,
+): Pages<MovedEntry> {
+  const isSelected = (entry: MovedEntry): boolean => {
     checkOwnKey(entry);
+    if (!isLargeCollection(entry)) return entry.key.startsWith(options.prefix);
     // `dsys scan` prints the value of a large Redis collection, but not its other parts.
-    if (isLargeCollection(entry)) remarks.add('collections', nameOf(entry));
-  });
-  async function* read(prefix: string): AsyncGenerator<MovedEntry> {
-    for await (const entry of entries())
-      if (entry.key.startsWith(prefix) && !isLargeCollection(entry)) yield entry;
+    remarks.add('collections', nameOf(entry));
+    return false;
+  };
+  try {
+    const read = await findReader(path, options, remarks);
+    const readAgain = () => read(path, options, new Remarks());
+    for await (const page of expectUnique(read(path, options, remarks), readAgain))
+      yield page.filter(isSelected);
+  } catch (cause) {
+    throw inFile(options.name ?? path, cause);
   }
-  return { kind: 'file', warnings: remarks.warnings, read };
 }
 
 /** The flag decides, or else the extension, or else the first characters. */
@@ -99,18 +107,18 @@ async function findReader(path: string, options: FileOptions, remarks: Remarks):
       'leave it out, or add --format csv',
     );
   const mayBeText = format === 'etcd' && formatOfName(path) === undefined;
-  return mayBeText && !/^($|[[{\s]+("|$))/.test(start) ? readEtcdText : readJson;
+  const read = mayBeText && !/^($|[[{\s]+("|$))/.test(start) ? readEtcdText : readJson;
+  return (...args) => inPages(read(...args));
 }
 
 /** Without `-w json`, `etcdctl get` prints each key and each value on a line, and escapes nothing. */
-async function* readEtcdText(path: string, { encoding }: FileOptions, remarks: Remarks) {
+function* readEtcdText(path: string, { encoding }: FileOptions, remarks: Remarks) {
   let line = 0;
   let key = '';
   for (const piece of wholeLines(textPieces(path, encoding), path)) {
     for (const text of piece.replace(/\r?\n$/, '').split(/\r?\n/))
       if (++line % 2 === 1) key = text;
       else yield { line: line - 1, key, value: Buffer.from(text) };
-    await yieldToEventLoop();
   }
   if (line % 2 === 1)
     throw badLine(

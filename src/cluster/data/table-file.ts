@@ -9,6 +9,7 @@ import { limits } from '../../core/model/limits.ts';
 import { findInvisible } from '../../foundation/input/characters.ts';
 import { lineAt } from '../../foundation/input/lines.ts';
 import { textPieces } from '../../foundation/input/text-file.ts';
+import type { Pages } from '../../foundation/pages.ts';
 import { listSome } from '../../foundation/phrases.ts';
 import { yieldToEventLoop } from '../wait-until.ts';
 import { type MovedEntry, nameOf } from './entry.ts';
@@ -51,7 +52,7 @@ export async function* readTable(
   path: string,
   options: FileOptions,
   remarks: Remarks,
-): AsyncGenerator<MovedEntry> {
+): Pages<MovedEntry> {
   const { header, ...dialect } = await findLayout(path, options);
   const names = header === undefined ? [] : namesOf(header);
   const columns =
@@ -63,10 +64,10 @@ export async function* readTable(
   // COPY writes no header unless it is asked to.
   const mayBeHeader = !header && options.header === undefined && options.format !== 'postgres';
   let isFirst = true;
-  for await (const row of readRows(path, options, dialect)) {
+  const toEntry = (row: Row): MovedEntry | [] => {
     if (header !== undefined && row.line <= header.line) {
       if (row.line < header.line) skipTitle(row, header, remarks);
-      continue;
+      return [];
     }
     if (repeatsHeader(row, names, options))
       throw badLine(row.line, 'is a second header', 'delete the line');
@@ -86,11 +87,12 @@ export async function* readTable(
         : checkCells(row, columns, dialect, remarks);
     const { line } = row;
     const entry = inLine(line, () => columns.toEntry(cells));
-    if (entry === null) continue;
+    if (entry === null) return [];
     if (isFirst && mayBeHeader) remarks.add('no-header', nameOf({ key: entry.key, line }));
     isFirst = false;
-    yield { line, ...entry };
-  }
+    return { line, ...entry };
+  };
+  for await (const rows of readRows(path, options, dialect)) yield rows.flatMap(toEntry);
 }
 
 function repeatsHeader(row: Row, names: readonly string[], { key }: FileOptions): boolean {
@@ -263,8 +265,8 @@ function scoreTable(
 /** The first rows. An error of the parser may only mean that this is the wrong separator. */
 async function readSample(path: string, options: FileOptions, delimiter: string): Promise<Row[]> {
   const rows: Row[] = [];
-  for await (const row of readRows(path, options, { delimiter, skip_records_with_error: true }))
-    if (rows.push(row) === sampleRows) break;
+  for await (const page of readRows(path, options, { delimiter, skip_records_with_error: true }))
+    if (rows.push(...page.slice(0, sampleRows - rows.length)) === sampleRows) break;
   return rows;
 }
 
@@ -273,7 +275,7 @@ async function* readRows(
   path: string,
   { encoding, format }: FileOptions,
   dialect: Options,
-): AsyncGenerator<Row> {
+): Pages<Row> {
   let next = 1;
   // The parser's own count of lines is too high after a CRLF in quotes.
   const numbered = ({ record: cells, raw }: { record: string[]; raw: string }): Row | null => {
@@ -297,7 +299,11 @@ async function* readRows(
   // An error of either stream ends the loop below.
   pipeline(Readable.from(readPieces(path, encoding), { highWaterMark: 1 }), parser, () => {});
   try {
-    yield* parser;
+    for await (const first of parser) {
+      const rows: Row[] = [first];
+      while (parser.readableLength > 0) rows.push(parser.read());
+      yield rows;
+    }
   } catch (cause) {
     if (!(cause instanceof CsvError)) throw cause;
     const why = cause.code === 'CSV_MAX_RECORD_SIZE' ? 'is longer than 4 MiB, or has' : 'has';

@@ -4,8 +4,10 @@
 // together with their head.
 
 import type { Db, Entry, ScanOptions } from '../../database/client/api.ts';
+import { type PagedEntry, pagesOf } from '../../database/client/scan-pages.ts';
 import { isPartOfLog } from '../../database/client/validation/reserved-keys.ts';
 import { argumentError, DsysError } from '../../foundation/errors.ts';
+import type { Pages } from '../../foundation/pages.ts';
 import {
   chainOf,
   decodeSegment,
@@ -65,12 +67,15 @@ export function deleteUnusedParts(db: Pick<Db, 'scan' | 'del' | 'transaction'>):
 export async function* exportEntries(
   db: Pick<Db, 'scan'>,
   prefix = '',
-): AsyncGenerator<ExportedEntry> {
-  for await (const entry of scanVisible(db, { prefix, timeoutMs }))
-    if (!isInternal(entry.key)) yield* await withLog(db, entry);
+): AsyncGenerator<ExportedEntry[]> {
+  for await (const page of pagesOf(scanVisible(db, { prefix, timeoutMs }))) {
+    const entries = page.filter(({ key }) => isUserKey(key));
+    if (!entries.some(isLargeCollection)) yield entries;
+    else for (const entry of entries) yield await withLog(db, entry);
+  }
 }
 
-async function withLog(db: Pick<Db, 'scan'>, entry: Entry): Promise<ExportedEntry[]> {
+async function withLog(db: Pick<Db, 'scan'>, entry: PagedEntry): Promise<ExportedEntry[]> {
   const { key } = entry;
   const head = decodeHead(entry.value);
   if (head === null) return [entry];
@@ -126,29 +131,32 @@ async function exportCollection(
 
 /**
  * Selects the keys with this prefix from entries that were exported earlier. Their logs get new names once
- * more, because the destination may have received the same entries before.
+ * more, because the destination may have received the same entries before. It takes two readings, because the
+ * segments of a log come before its head.
  */
 export async function* exportSaved<Saved extends Pick<Entry, 'key' | 'value'>>(
-  read: () => AsyncIterable<Saved>,
+  [first, second]: readonly [Pages<Saved>, Pages<Saved>],
   prefix: string,
-): AsyncGenerator<Saved> {
+): AsyncGenerator<Saved[]> {
   const names = new Map<string, string>();
   const isWanted = (key: string) => key.startsWith(prefix) && !isInternal(key);
-  for await (const { key, value } of read()) {
-    const head = isWanted(key) ? decodeHead(value) : null;
-    if (head !== null) names.set(head.log, newName());
-  }
-  for await (const entry of read()) {
+  for await (const page of first)
+    for (const { key, value } of page) {
+      const head = isWanted(key) ? decodeHead(value) : null;
+      if (head !== null) names.set(head.log, newName());
+    }
+  const select = (entry: Saved): Saved | [] => {
     const { key, value } = entry;
     if (isInternal(key)) {
       const log = names.get(logOfKey(key));
-      if (log !== undefined) yield { ...entry, key: key.replace(logOfKey(key), log) };
-    } else if (isWanted(key)) {
-      const head = decodeHead(value);
-      const log = head && names.get(head.log);
-      yield head && log ? { ...entry, value: encodeHead({ ...head, log }) } : entry;
+      return log === undefined ? [] : { ...entry, key: key.replace(logOfKey(key), log) };
     }
-  }
+    if (!isWanted(key)) return [];
+    const head = decodeHead(value);
+    const log = head && names.get(head.log);
+    return head && log ? { ...entry, value: encodeHead({ ...head, log }) } : entry;
+  };
+  for await (const page of second) yield page.flatMap(select);
 }
 
 /**
@@ -156,15 +164,16 @@ export async function* exportSaved<Saved extends Pick<Entry, 'key' | 'value'>>(
  * must be written before its head, and the head before its registration.
  */
 export async function writeInOrder<Moved extends Pick<Entry, 'key' | 'value'>>(
-  entries: AsyncIterable<Moved>,
+  pages: Pages<Moved>,
   writer: { add(entry: Moved): Promise<void>; flush(): Promise<void> },
 ): Promise<void> {
   const registrations: Moved[] = [];
-  for await (const entry of entries) {
-    if (isLargeCollection(entry)) await writer.flush();
-    if (entry.key.startsWith(registrationPrefix)) registrations.push(entry);
-    else await writer.add(entry);
-  }
+  for await (const page of pages)
+    for (const entry of page) {
+      if (isLargeCollection(entry)) await writer.flush();
+      if (entry.key.startsWith(registrationPrefix)) registrations.push(entry);
+      else await writer.add(entry);
+    }
   await writer.flush();
   for (const entry of registrations) await writer.add(entry);
   await writer.flush();

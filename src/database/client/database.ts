@@ -19,6 +19,7 @@ import type {
   NodeQuery,
   Operation,
   Records,
+  ScanEntry,
   Stored,
   TentativeWrite,
   Topology,
@@ -84,19 +85,14 @@ import {
 import type { RoutingTable } from './dispatch/routing.ts';
 import { withJson } from './json-values.ts';
 import { LeasedLocks } from './operations/leased-locks.ts';
-import {
-  MonotonicReads,
-  mergePartitions,
-  type Page,
-  type PageQuery,
-  readMs,
-  scanAtOneMs,
-} from './operations/monotonic-reads.ts';
+import { mergePartitions, type Page, type PageQuery } from './operations/merged-scan.ts';
+import { MonotonicReads, readMs, scanAtOneMs } from './operations/monotonic-reads.ts';
 import { OptimisticTransactions } from './operations/optimistic-transactions.ts';
 import { type FetchPage, readSnapshot, type SnapshotOptions } from './operations/snapshots.ts';
 import { Watch } from './operations/watch.ts';
 import type { ClientPlatform } from './platform/platform.ts';
 import { replicaStateOf } from './replica-text.ts';
+import { type PagedEntry, scanOf } from './scan-pages.ts';
 import { checkWritable } from './validation/reserved-keys.ts';
 
 export const writeMs = 2000;
@@ -189,7 +185,7 @@ export class Database implements Db {
 
   scan(options: ScanOptions = {}): AsyncGenerator<Entry, void, undefined> {
     const undecided = new Set<GroupId>();
-    return this.#scan(options, (query) => this.#fetchPage(query, options, undecided));
+    return scanOf(this.#scan(options, (query) => this.#fetchPage(query, options, undecided)));
   }
 
   /** Lets `read` scan one point in time (`readSnapshot`). This is for commands, and not part of `Db`. */
@@ -199,11 +195,11 @@ export class Database implements Db {
   ): Promise<string | null> {
     const name = `${this.#requests.platform.uniqueId()}/${++this.#snapshots}`;
     return readSnapshot(this.#requests, { ...options, name }, (fetchPage) =>
-      read({ scan: (range = {}) => this.#scan(range, fetchPage) }),
+      read({ scan: (range = {}) => scanOf(this.#scan(range, fetchPage)) }),
     );
   }
 
-  async *#scan(options: ScanOptions, fetch: FetchPage): AsyncGenerator<Entry, void, undefined> {
+  async *#scan(options: ScanOptions, fetch: FetchPage): AsyncGenerator<PagedEntry[]> {
     const limit = checkLimit(options);
     const { after = null } = options;
     if (after !== null) checkKey(after);
@@ -211,13 +207,9 @@ export class Database implements Db {
     const partitions = await this.#requests.partitions();
     const pageEntriesMax = this.#options.scanEntriesMax;
     const fetchPage = (query: PageQuery) => fetch(query, options.prefix ?? '');
-    const entries = mergePartitions({ partitions, after, limit, pageEntriesMax, fetchPage });
-    for await (const entry of entries) {
-      const { key, value, version } = entry;
-      const own = new Uint8Array(value);
-      const optional = optionalReadFields(key, entry);
-      yield withJson(key, { key, value: own, version, text: textOf(own), ...optional });
-    }
+    const nextTurn = () => new Promise<void>((done) => this.#requests.platform.nextTurn(done));
+    const merging = { partitions, after, limit, pageEntriesMax, fetchPage, nextTurn };
+    for await (const page of mergePartitions(merging)) yield page.map(toEntry);
   }
 
   transaction<Result>(
@@ -498,6 +490,11 @@ function toHealthFacts(
     // The state of etcd comes from a read that needs a quorum.
     hasQuorum: known.isEtcd === true && known.control !== null,
   };
+}
+
+function toEntry(entry: ScanEntry): PagedEntry {
+  const { key, value, version } = entry;
+  return { key, value, version, text: textOf(value), ...optionalReadFields(key, entry) };
 }
 
 /** The optional fields of a read result, which most keys do not have. */

@@ -125,7 +125,7 @@ function resultBytes(result: Result): number {
   if (result.kind === 'read') return 96 + (result.value?.length ?? 0) + siblingBytes([result]);
   if (result.kind === 'conflicts' && result.conflicts.length > 0) return limits.scanBytesMax;
   if (result.kind === 'records') return 128 + result.records.text.length;
-  if (result.kind === 'scanned') return limits.scanBytesMax;
+  if (result.kind === 'scanned') return 128 + valueBytes(result.entries);
   if (result.kind === 'replica') return 4096 + (result.view?.value?.length ?? 0);
   if (result.kind === 'control')
     return rowBytes(result.row) + result.locks.length * limits.lockValueBytesMax;

@@ -9,6 +9,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Db, Entry, ScanOptions } from '../../database/client/api.ts';
+import { type PagedEntry, pagesOf, scanOf } from '../../database/client/scan-pages.ts';
 import { internalPrefix } from '../../database/client/validation/reserved-keys.ts';
 import type { Effect } from '../collections/collection.ts';
 import type { LogHead } from './encoding.ts';
@@ -124,16 +125,27 @@ export async function chainOf(
 }
 
 /** A scan without the internal keys, unless its prefix asks for them. */
-export async function* scanVisible(
+export function scanVisible(
   db: Pick<Db, 'scan'>,
   options: ScanOptions = {},
 ): AsyncGenerator<Entry> {
+  return scanOf(visiblePages(db, options));
+}
+
+async function* visiblePages(
+  db: Pick<Db, 'scan'>,
+  options: ScanOptions,
+): AsyncGenerator<readonly PagedEntry[]> {
   const { prefix = '', limit = Number.POSITIVE_INFINITY } = options;
   let count = 0;
-  for await (const entry of db.scan(options)) {
-    if (isInternal(entry.key) && !isInternal(prefix))
-      return yield* db.scan({ ...options, after: afterInternalKeys, limit: limit - count });
-    count += 1;
-    yield entry;
+  for await (const page of pagesOf(db.scan(options))) {
+    const end = isInternal(prefix) ? -1 : page.findIndex(({ key }) => isInternal(key));
+    if (end >= 0) {
+      yield page.slice(0, end);
+      const rest = { ...options, after: afterInternalKeys, limit: limit - count - end };
+      return yield* pagesOf(db.scan(rest));
+    }
+    count += page.length;
+    yield page;
   }
 }

@@ -13,6 +13,7 @@ export function printable(text: string): string {
 
 /** Escapes control characters and line breaks, without quotes. */
 export function oneLine(text: string): string {
+  if (!unsafe.test(text)) return text;
   return escaped(text.replaceAll('\r', '\\r').replaceAll('\n', '\\n'));
 }
 

@@ -8,7 +8,7 @@ import { DsysError } from '../../../src/foundation/errors.ts';
 
 test('a failure of the source counts the writes that are still on their way, but not the queued ones', async () => {
   async function* entries() {
-    for (let at = 0; at <= batchKeysMax; at++) yield { key: `k${at}`, value: Buffer.of(1) };
+    for (let at = 0; at <= batchKeysMax; at++) yield [{ key: `k${at}`, value: Buffer.of(1) }];
     throw new DsysError({ code: 'timeout', message: 'the source is gone' });
   }
   const db = { batch: yieldToEventLoop } as never;

@@ -15,11 +15,11 @@ import { Readable } from 'node:stream';
 import * as fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import type { MovedEntry } from '../../../src/cluster/data/entry.ts';
-import { expectExportFile, exportToFile } from '../../../src/cluster/data/export-file.ts';
+import { ExportDraft, expectExportFile } from '../../../src/cluster/data/export-file.ts';
 import { exportFormats } from '../../../src/cluster/data/formats.ts';
-import { openSourceFile } from '../../../src/cluster/data/source-file.ts';
 import { segmentKey } from '../../../src/redis/storage/effect-log.ts';
 import { encodeHead } from '../../../src/redis/storage/encoding.ts';
+import { loadFile } from './load-file.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'dsys-export-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -29,12 +29,19 @@ const entry = (key: string, value: string | Buffer) => ({ key, value: Buffer.fro
 
 async function write(entries: Iterable<MovedEntry>, path: string, options = {}) {
   const { format, dryRun } = { format: undefined, dryRun: false, ...options };
-  const pieces: string[] = [];
-  const print = async (piece: string) => void pieces.push(piece);
-  const file = expectExportFile(path, format);
-  const exporting = { dryRun, progress, print };
-  const { warnings } = await exportToFile(Readable.from(entries), file, exporting, async () => {});
-  return { text: pieces.join(''), warnings: warnings.map(({ kind }) => kind) };
+  const pieces: Buffer[] = [];
+  const print = async (piece) => void pieces.push(Buffer.from(piece));
+  const draft = new ExportDraft(expectExportFile(path, format), { dryRun, progress, print });
+  try {
+    // The reading of a cluster can start over.
+    await draft.write(Readable.from([[entry('discarded', '=1')]]));
+    await draft.write(Readable.from(entries).map((each) => [each]));
+    await draft.finish();
+  } finally {
+    await draft.directory.remove();
+  }
+  const warnings = draft.result.warnings.map(({ kind }) => kind);
+  return { text: Buffer.concat(pieces).toString(), warnings };
 }
 
 const units = [...'\'=+-@"\\,;|\t\r\n\0 \uFEFF\u2028\u00A0nN1é😀{['];
@@ -67,12 +74,11 @@ test.each(exportFormats)(
     const property = fc.property(lists, fc.boolean(), async (given, hasExtension) => {
       const path = join(folder, hasExtension ? `a.${format}` : 'a');
       writeFileSync(path, (await write(given, '-', { format })).text);
-      const file = await openSourceFile(path);
-      const loaded = await Readable.from(file.read('')).toArray();
+      const file = await loadFile(path);
       const expected = format.endsWith('sv')
         ? given.map(({ siblings: _, ...rest }) => rest)
         : given;
-      expect(loaded.map(({ line: _, ...rest }) => rest)).toEqual(expected);
+      expect(file.entries.map(({ line: _, ...rest }) => rest)).toEqual(expected);
       expect(file.warnings.filter(({ kind }) => kind !== 'empty')).toEqual([]);
     });
     const awkward = [entry('a', 'x\nkey;value\n'), entry('key', 'value'), entry(' ', '')];
@@ -144,7 +150,7 @@ test('concurrent values must begin with the value, or one of them would be dropp
   const load = async (fields: object) => {
     const path = join(folder, 'siblings.jsonl');
     writeFileSync(path, JSON.stringify({ key: 'a', ...fields }));
-    return Readable.from((await openSourceFile(path)).read('')).toArray();
+    return (await loadFile(path)).entries;
   };
   for (const siblings of [['Bob'], ['Bob', 'Cy'], [{ text: 'Bob' }, { text: 'Ann' }]])
     await expect(load({ value: 'Ann', siblings })).rejects.toThrow('must begin with the value');

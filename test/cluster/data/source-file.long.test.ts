@@ -6,16 +6,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
-import { openSourceFile } from '../../../src/cluster/data/source-file.ts';
+import { loadFile } from './load-file.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'dsys-data-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 async function load(content: string | Buffer, name = 'a.csv', options = {}) {
   writeFileSync(join(folder, name), content);
-  const file = await openSourceFile(join(folder, name), options);
-  const rows: string[][] = [];
-  for await (const { key, value } of file.read('')) rows.push([key, Buffer.from(value).toString()]);
+  const file = await loadFile(join(folder, name), options);
+  const rows = file.entries.map(({ key, value }) => [key, Buffer.from(value).toString()]);
   return { rows, warnings: file.warnings.map(({ kind }) => kind) };
 }
 
@@ -273,7 +272,7 @@ test('a snapshot is recognized under any name, and repeats the losses of its res
   const rescue = { from: ['node1'], lostPartitions: [1, 2], damage: 'not a list' };
   const header = { format: 1, cluster: 'x', keys: 0, savedAt: new Date(), settings: {}, rescue };
   writeFileSync(join(folder, 'saved.csv'), JSON.stringify(header));
-  expect(await openSourceFile(join(folder, 'saved.csv'))).toMatchObject({
+  expect(await loadFile(join(folder, 'saved.csv'))).toMatchObject({
     kind: 'snapshot',
     warnings: [{ message: expect.stringMatching(/rescued from node1;.*lost partitions: 2$/) }],
   });

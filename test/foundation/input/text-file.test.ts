@@ -44,7 +44,7 @@ async function lastWrite(path: string): Promise<unknown> {
 async function firstValue(path: string): Promise<unknown> {
   await validateSnapshot(path);
   const { value } = await readEntries(path).next();
-  return Buffer.from(value.value).toString();
+  return Buffer.from(value[0].value).toString();
 }
 
 /** The text of a file with Müller, and how that word is read from it. */

@@ -352,7 +352,8 @@ it('an export is whole although a checkpoint replaces the log meanwhile', async 
     },
   };
   const copy = new MemoryStore();
-  for await (const { key, value } of exportEntries(source)) await copy.put(key, value);
+  for await (const page of exportEntries(source))
+    for (const { key, value } of page) await copy.put(key, value);
   const { send: sendToCopy, sweep } = open(copy);
   await sweep();
   expect(await sendToCopy('lrange queue 0 -1')).toEqual(numbers(5));

@@ -67,6 +67,8 @@ const sweepMs = 10;
 const responseMarginMs = 30;
 /** At `all`, that refusal also tells that the write was committed, so it gets more time. */
 const allMarginMs = 500;
+/** The time that must be left to send a refused change again. */
+const lastAttemptMs = 100;
 
 export interface DispatcherOptions extends PoolOptions, Pick<DiscoveryOptions, 'readNodes'> {
   readonly routing: RoutingTable;
@@ -145,7 +147,7 @@ export class Dispatcher implements Engine {
 
   /** Sends the call to the best node, or leaves it waiting for one. */
   #dispatch(call: Call): void {
-    if (!this.#ensureSession(call)) return;
+    if (!this.#ensureSession(call) || isTooLate(call, this.#platform)) return;
     const { operation } = call;
     if ('key' in operation) call.group ??= this.#routing.groupOf(operation.key);
     else if (operation.kind === 'hand-in')
@@ -457,6 +459,15 @@ function marginMsOf({ operation, consistency }: Call, leftMs: number): number {
   const isPoll = operation.kind === 'watch' || operation.kind === 'observe';
   if (isPoll && operation.after !== null) return 0.4 * leftMs;
   return Math.min(consistency === 'all' ? allMarginMs : responseMarginMs, leftMs / 10);
+}
+
+/**
+ * A change that was only refused has failed for certain. An attempt whose response could miss the deadline
+ * would make its outcome unknown, so the call expires without one.
+ */
+function isTooLate(call: Call, { nowMs }: ClientPlatform): boolean {
+  if (call.lastRefusal === null || !isChange(call) || mayHaveEffect(call)) return false;
+  return call.deadline - nowMs() < Math.min(lastAttemptMs, call.timeoutMs / 10);
 }
 
 /** True if the call is waiting for its next attempt or for a node, rather than for a sequence number. */

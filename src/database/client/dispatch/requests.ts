@@ -227,11 +227,13 @@ export function checkPrefix(prefix = ''): void {
 export function checkValue(given: Value, owner?: string): Uint8Array {
   const value = encodeValue(given, owner);
   const bytes = typeof value === 'string' ? encoder.encode(value) : value;
-  if (bytes.length > limits.valueBytesMax)
-    throw invalid(
-      `the value has ${bytes.length} bytes; at most ${limits.valueBytesMax} are allowed`,
-    );
+  checkValueSize(bytes);
   return bytes === value ? new Uint8Array(bytes) : bytes;
+}
+
+export function checkValueSize({ length }: Uint8Array): void {
+  if (length > limits.valueBytesMax)
+    throw invalid(`the value has ${length} bytes; at most ${limits.valueBytesMax} are allowed`);
 }
 
 function checkConsistency({ consistency = 'quorum' }: ReadOptions): Consistency {

@@ -12,7 +12,7 @@ import type { ReadOperation } from '../../../core/model/operation.ts';
 import { DsysError, ignoreFailure } from '../../../foundation/errors.ts';
 import type { Success } from '../dispatch/call.ts';
 import { expectKind, type Requests, type ResultOf } from '../dispatch/requests.ts';
-import type { Page, PageQuery } from './monotonic-reads.ts';
+import type { Page, PageQuery } from './merged-scan.ts';
 
 /** Writes that were on their way when the hold began usually end within three rounds. */
 const roundsMax = 10;

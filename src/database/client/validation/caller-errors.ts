@@ -9,6 +9,7 @@ import type { ClusterFacts } from '../../faults/blame.ts';
 import { diagnose } from '../../faults/diagnosis.ts';
 import type { Db, Transaction } from '../api.ts';
 import type { OpenTransaction } from '../operations/transaction-attempt.ts';
+import { sourceOf } from '../scan-pages.ts';
 import { type DbMethod, iteratorMethods, type Method, wrapMethods } from './checked-client.ts';
 import { runToItsEnd, unwatched } from './unawaited-functions.ts';
 
@@ -62,13 +63,13 @@ function callerError(cause: unknown, key: unknown, readFacts: ReadFacts): unknow
 
 /**
  * Makes an iterator reject with errors as `forCaller` builds them. Replacing `next` is enough, because each
- * iterable of the library is its own iterator.
+ * iterable of the library is its own iterator, or gets its items in pages from one.
  */
 function iteratorOf(items: unknown, readFacts: ReadFacts): unknown {
-  const iterator = items as AsyncIterator<unknown>;
+  const iterator = sourceOf(items as object) ?? (items as AsyncIterator<unknown>);
   const next = iterator.next.bind(iterator);
   iterator.next = () => forCaller(unwatched(next), undefined, readFacts);
-  return iterator;
+  return items;
 }
 
 /** Wraps the errors of a transaction. Errors that the callback throws are passed on unchanged. */

@@ -51,7 +51,11 @@ it('reads from such a node also if it once replaced another, but does not write 
   return afterFaults({ faults: [replace, ...restartAlone] }, async (db) => {
     expect(await scan(db)).toEqual(keys);
     expect((await db.get('a', one)).text).toBe('a');
-    await expect(db.put('a', 'x', one)).rejects.toMatchObject({ outcome: 'failed' });
+    // The node refuses each attempt. One that began just before the deadline would leave the outcome unknown.
+    const timeouts = Array.from({ length: 80 }, (_, at) => 2000 + 7 * at);
+    const puts = timeouts.map((timeoutMs) => db.put('a', 'x', { ...one, timeoutMs }));
+    for (const put of await Promise.allSettled(puts))
+      expect(put).toMatchObject({ reason: { code: 'unavailable', outcome: 'failed' } });
   });
 });
 

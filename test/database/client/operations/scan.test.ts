@@ -7,7 +7,8 @@ import {
   mergePartitions,
   type Page,
   type PageQuery,
-} from '../../../../src/database/client/operations/monotonic-reads.ts';
+} from '../../../../src/database/client/operations/merged-scan.ts';
+import { scanOf } from '../../../../src/database/client/scan-pages.ts';
 import { hashText } from '../../../../src/foundation/wire/key-hash.ts';
 import { version } from '../responses.ts';
 
@@ -33,11 +34,12 @@ function pager(keys: readonly string[], partitions: number, pageMax: number) {
   return { fetchPage, pages: () => pages, fetched: () => fetched };
 }
 
-async function keysOf(entries: AsyncIterable<ScanEntry>): Promise<string[]> {
-  const keys: string[] = [];
-  for await (const { key } of entries) keys.push(key);
-  return keys;
+function merge(options) {
+  const defaults = { after: null, limit: Number.POSITIVE_INFINITY, pageEntriesMax: 1000 };
+  return scanOf(mergePartitions({ ...defaults, nextTurn: async () => {}, ...options }));
 }
+
+const keysOf = (entries) => Array.fromAsync(entries, ({ key }) => key);
 
 test('a scan returns every key once, in order, up to the limit', async () => {
   await fc.assert(
@@ -48,9 +50,7 @@ test('a scan returns every key once, in order, up to the limit', async () => {
       fc.option(fc.integer({ min: 1, max: 30 }), { nil: Number.POSITIVE_INFINITY }),
       async (keys, partitions, pageMax, limit) => {
         const { fetchPage } = pager(keys, partitions, pageMax);
-        const merged = await keysOf(
-          mergePartitions({ partitions, after: null, limit, pageEntriesMax: 1000, fetchPage }),
-        );
+        const merged = await keysOf(merge({ partitions, limit, fetchPage }));
         const sorted = [...keys].sort(byCodeUnit);
         expect(merged).toEqual(
           limit === Number.POSITIVE_INFINITY ? sorted : sorted.slice(0, limit),
@@ -64,13 +64,7 @@ test('a scan returns every key once, in order, up to the limit', async () => {
 test('a scan that is abandoned fetches no more pages', async () => {
   const keys = Array.from({ length: 100 }, (_, i) => `key ${i}`);
   const { fetchPage, pages } = pager(keys, 2, 10);
-  for await (const { key } of mergePartitions({
-    partitions: 2,
-    after: null,
-    limit: 100,
-    pageEntriesMax: 1000,
-    fetchPage,
-  })) {
+  for await (const { key } of merge({ partitions: 2, limit: 100, fetchPage })) {
     expect(key).toBe('key 0');
     break;
   }
@@ -80,13 +74,34 @@ test('a scan that is abandoned fetches no more pages', async () => {
 test('a short scan does not fetch its whole limit from every partition', async () => {
   const keys = Array.from({ length: 1000 }, (_, i) => `key ${i}`);
   const { fetchPage, fetched } = pager(keys, 32, 1000);
-  const scan = mergePartitions({
-    partitions: 32,
-    after: null,
-    limit: 25,
-    pageEntriesMax: 1000,
-    fetchPage,
-  });
+  const scan = merge({ partitions: 32, limit: 25, fetchPage });
   expect(await keysOf(scan)).toEqual(keys.toSorted().slice(0, 25));
   expect(fetched()).toBeLessThan(200);
+});
+
+test('a page that fails ahead of its use is requested again, and then its failure counts', async () => {
+  const keys = Array.from({ length: 100 }, (_, i) => `key ${i}`);
+  const failingAt = (...numbers) => {
+    const { fetchPage, pages } = pager(keys, 1, 10);
+    return merge({
+      partitions: 1,
+      async fetchPage(query) {
+        const page = await fetchPage(query);
+        if (numbers.includes(pages())) throw new Error('timed out');
+        return page;
+      },
+    });
+  };
+  expect(await keysOf(failingAt(3))).toEqual(keys.toSorted());
+  await expect(keysOf(failingAt(3, 4))).rejects.toThrow('timed out');
+});
+
+test('a single partition keeps its own order, and a page may be empty', async () => {
+  const pages = [
+    { entries: [entry('\uFFFD'), entry('😀')], next: '😀' },
+    { entries: [], next: '😁' },
+    { entries: [entry('😂')], next: null },
+  ];
+  const scan = merge({ partitions: 1, fetchPage: async () => pages.shift() });
+  expect(await keysOf(scan)).toEqual(['\uFFFD', '😀', '😂']);
 });

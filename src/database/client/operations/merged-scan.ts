@@ -1,0 +1,110 @@
+// Merges the partitions into one scan in key order. Each round fetches a page of the partitions that are
+// running low, and passes on the entries up to the lowest key that any partition has reached. Pages are read
+// at different times, so the result is no snapshot.
+
+import { type GroupId, groupId } from '../../../core/model/ids.ts';
+import type { ScanEntry } from '../../../core/model/operation.ts';
+import { paginate } from '../../../foundation/pages.ts';
+
+export interface Page {
+  readonly entries: readonly ScanEntry[];
+  /** Start of the next page; null at the end. */
+  readonly next: string | null;
+}
+
+export interface PageQuery {
+  readonly group: GroupId;
+  readonly after: string | null;
+  readonly limit: number;
+}
+
+interface MergeOptions {
+  readonly partitions: number;
+  /** Continues after this key. */
+  readonly after: string | null;
+  /** Maximum number of entries. */
+  readonly limit: number;
+  readonly pageEntriesMax: number;
+  fetchPage(query: PageQuery): Promise<Page>;
+  /** Lets the event loop send requests and receive pages. */
+  nextTurn(): Promise<void>;
+}
+
+/** The first pages are small, because the scan cannot yield an entry until every partition has sent one. */
+const firstPageEntriesMax = 128;
+
+export async function* mergePartitions(options: MergeOptions): AsyncGenerator<ScanEntry[]> {
+  const { partitions, limit, pageEntriesMax } = options;
+  const cursors = Array.from({ length: partitions }, (_, i) => new Cursor(groupId(i + 1), options));
+  let left = limit;
+  const refill = (entries = pageEntriesMax) =>
+    cursors.filter(({ isLow }) => isLow).map((each) => each.fetch(Math.min(entries, left)));
+  // The hash spreads the keys evenly, so a partition rarely has more than this of a scan's first entries.
+  const likelyMax = 2 * Math.ceil(limit / partitions) + 2;
+  await Promise.all(refill(Math.min(likelyMax, firstPageEntriesMax, pageEntriesMax)));
+  for (let round = 0; ; round++) {
+    const ready = takeReady(cursors).slice(0, left);
+    left -= ready.length;
+    const goesOn = left > 0 && cursors.some(({ hasMore }) => hasMore);
+    // A caller that has come this far probably reads on, so the nodes work while it does. If it blocks the
+    // event loop, such a request can time out, so its failure does not count: the page is requested again.
+    const ahead = goesOn && round > 0 ? Promise.allSettled(refill()) : null;
+    for (const page of paginate(ready)) {
+      if (ahead !== null) await options.nextTurn();
+      yield page;
+    }
+    if (!goesOn) return;
+    await ahead;
+    await Promise.all(refill());
+  }
+}
+
+/** Removes the entries before which no partition can send another, and returns them in order. */
+function takeReady(cursors: readonly Cursor[]): ScanEntry[] {
+  let lowest: Cursor | undefined;
+  for (const each of cursors)
+    if (each.hasMore && (lowest === undefined || each.reached < lowest.reached)) lowest = each;
+  const runs = cursors.map((each) => each.take(each === lowest ? undefined : lowest?.reached));
+  const entries = ([] as ScanEntry[]).concat(...runs);
+  // Partitions order their keys by UTF-16 code units, as `<` does. etcd has one, and orders them by bytes.
+  return cursors.length === 1 ? entries : entries.sort((a, b) => (a.key < b.key ? -1 : 1));
+}
+
+class Cursor {
+  hasMore = true;
+  readonly #group: GroupId;
+  readonly #options: MergeOptions;
+  #after: string | null;
+  #entries: ScanEntry[] = [];
+  #lastPageLength = 0;
+
+  constructor(group: GroupId, options: MergeOptions) {
+    this.#group = group;
+    this.#options = options;
+    this.#after = options.after;
+  }
+
+  /** The partition has sent all its keys up to this one. */
+  get reached(): string {
+    return this.#after ?? '';
+  }
+
+  get isLow(): boolean {
+    return this.hasMore && 2 * this.#entries.length <= this.#lastPageLength;
+  }
+
+  async fetch(limit: number): Promise<void> {
+    const query = { group: this.#group, after: this.#after, limit };
+    const { entries, next } = await this.#options.fetchPage(query);
+    this.#entries = this.#entries.concat(entries);
+    this.#lastPageLength = entries.length;
+    this.#after = next;
+    this.hasMore = next !== null;
+  }
+
+  /** Removes the entries up to the key `last`, or all of them. */
+  take(last: string | undefined): ScanEntry[] {
+    const count = this.#entries.findLastIndex(({ key }) => last === undefined || key <= last) + 1;
+    return this.#entries.splice(0, count);
+  }
+}

@@ -1,0 +1,10 @@
+import { readSourceFile } from '../../../src/cluster/data/source-file.ts';
+
+/** All that `dsys copy` reads from the file. */
+export async function loadFile(path, options = {}) {
+  const entries = [];
+  const file = await readSourceFile(path, { prefix: '', ...options }, async (pages) => {
+    for await (const page of pages) entries.push(...page);
+  });
+  return { ...file, entries };
+}
