@@ -9,6 +9,7 @@ import { type Outcome, readFlags } from './lib/runner.ts';
 /** The program and its flags, by the name of the benchmark. */
 const benchmarks = new Map<string, readonly [program: string, ...flags: string[]]>([
   ['peers', ['peers/peers']],
+  ['bulk', ['peers/bulk/main']],
   ['commands', ['database/commands']],
   ['sim', ['simulation/cluster-seeds']],
   ['check', ['harness/checker']],

@@ -11,6 +11,8 @@ export interface Flags {
   readonly nodes: number;
   /** How many keys are written first, in programs that do this. */
   readonly keys: number;
+  /** What the keys and values look like, in programs that have several kinds. */
+  readonly shape: string;
   /** The path of a program to compare with, in programs that do this. */
   readonly peer: string | undefined;
   /** The cases to run, by the beginnings of their names, in programs that have several. */
@@ -119,6 +121,7 @@ export function readFlags(
       seed: { type: 'string', default: defaults.seed },
       nodes: { type: 'string', default: String(defaults.nodes) },
       keys: { type: 'string', default: '100000' },
+      shape: { type: 'string', default: 'plain' },
       peer: { type: 'string' },
       only: { type: 'string' },
       jobs: { type: 'string', default: '1' },
@@ -134,10 +137,10 @@ export function readFlags(
   const jobs = Number(values.jobs);
   if (![seconds, rounds, nodes, keys, jobs].every((number) => number > 0))
     throw new Error('--seconds, --rounds, --nodes, --keys and --jobs must be greater than 0');
-  const { seed, peer, only, program, json } = values;
+  const { seed, shape, peer, only, program, json } = values;
   const hasGoals = !values['no-goals'];
   return {
-    flags: { seconds, rounds, seed, nodes, keys, peer, only, jobs, program, hasGoals },
+    flags: { seconds, rounds, seed, nodes, keys, shape, peer, only, jobs, program, hasGoals },
     json,
   };
 }

@@ -1,4 +1,4 @@
-// Three local etcd processes with default settings, for the comparison with dsys. `stop` removes
+// Local etcd processes with default settings, for the comparison with dsys. `stop` removes
 // all processes and files.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
@@ -7,6 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
+import { timed } from '../lib/processes.ts';
 import { firstPut, type Session, type Store, smallValue } from '../lib/store.ts';
 import { EtcdClient } from './etcd-client.ts';
 
@@ -29,10 +30,10 @@ export class EtcdStore implements Store {
   readonly #directory: string;
   readonly #members: readonly Member[];
 
-  constructor(options: { version: string; directory: string; basePort: number }) {
+  constructor(options: { version: string; directory: string; basePort: number; nodes: number }) {
     this.name = `etcd ${options.version}`;
     this.#directory = options.directory;
-    this.#members = [0, 1, 2].map((number) => ({
+    this.#members = Array.from({ length: options.nodes }, (_, number) => ({
       name: `etcd${number + 1}`,
       client: `127.0.0.1:${options.basePort + 2 * number}`,
       peer: `127.0.0.1:${options.basePort + 2 * number + 1}`,
@@ -40,9 +41,9 @@ export class EtcdStore implements Store {
     }));
   }
 
-  static async prepare(version: string): Promise<EtcdStore> {
+  static async prepare(version: string, nodes = 3): Promise<EtcdStore> {
     const directory = await mkdtemp(join(tmpdir(), 'dsys-bench-etcd-'));
-    return new EtcdStore({ version, directory, basePort: await randomBlock(6) });
+    return new EtcdStore({ version, directory, nodes, basePort: await randomBlock(2 * nodes) });
   }
 
   async start(): Promise<void> {
@@ -73,6 +74,15 @@ export class EtcdStore implements Store {
     return tookMs;
   }
 
+  /** Replaces all members with ones that are made from a snapshot. */
+  async restore(file: string): Promise<void> {
+    await this.stop();
+    const restore = (member: Member) =>
+      timed('etcdctl', ['snapshot', 'restore', file, ...toWords(this.#identityOf(member))]);
+    await Promise.all(this.#members.map(restore));
+    await this.start();
+  }
+
   /** May be called repeatedly. */
   async stop(): Promise<void> {
     for (const { process } of this.#members) {
@@ -83,22 +93,26 @@ export class EtcdStore implements Store {
     await rm(this.#directory, { recursive: true, force: true });
   }
 
-  #spawn(member: Member): void {
-    const cluster = this.#members.map(({ name, peer }) => `${name}=http://${peer}`).join(',');
-    const flags = {
+  #identityOf(member: Member): Record<string, string> {
+    return {
       name: member.name,
       'data-dir': join(this.#directory, member.name),
+      'initial-advertise-peer-urls': `http://${member.peer}`,
+      'initial-cluster': this.#members.map(({ name, peer }) => `${name}=http://${peer}`).join(','),
+      'initial-cluster-token': this.#directory,
+    };
+  }
+
+  #spawn(member: Member): void {
+    const flags = {
+      ...this.#identityOf(member),
       'listen-client-urls': `http://${member.client}`,
       'advertise-client-urls': `http://${member.client}`,
       'listen-peer-urls': `http://${member.peer}`,
-      'initial-advertise-peer-urls': `http://${member.peer}`,
-      'initial-cluster': cluster,
-      'initial-cluster-token': this.#directory,
       'log-level': 'fatal',
       logger: 'zap',
     };
-    const argv = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-    member.process = spawn('etcd', argv, { stdio: 'ignore' });
+    member.process = spawn('etcd', toWords(flags), { stdio: 'ignore' });
   }
 
   /** Waits for the first commit, trying the members in turn. */
@@ -122,6 +136,10 @@ export class EtcdStore implements Store {
   async #answers(member: Member): Promise<void> {
     await this.#firstPutAt([member], 'again');
   }
+}
+
+function toWords(flags: Record<string, string>): string[] {
+  return Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
 }
 
 async function ended(process: ChildProcess): Promise<void> {

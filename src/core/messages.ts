@@ -164,6 +164,16 @@ export interface PbftEnvelope {
   readonly message: PbftMessage;
 }
 
+/**
+ * `confirm` asks whether the receiver follows the sender in these terms of the groups, and `confirmed` lists
+ * those in which it does (calls/confirmations.ts).
+ */
+export type Confirmation = ({ readonly kind: 'confirm' } | { readonly kind: 'confirmed' }) & {
+  readonly round: number;
+  readonly groups: readonly GroupId[];
+  readonly terms: readonly Term[];
+};
+
 export type PeerMessage =
   | GroupMessage
   | Alive
@@ -179,6 +189,7 @@ export type PeerMessage =
   | AskRelease
   | Released
   | ReportReleased
+  | Confirmation
   | TransactionEnvelope
   | PbftEnvelope;
 

@@ -9,14 +9,16 @@
 import { Administration, Leases } from './calls/administration.ts';
 import { Applier } from './calls/applier.ts';
 import { type Call, Calls } from './calls/calls.ts';
+import { Confirmations } from './calls/confirmations.ts';
 import { ForwardArrivals, Forwarding } from './calls/forwarding.ts';
 import { Heaps } from './calls/heaps.ts';
 import { Holds } from './calls/holds.ts';
-import { Reads, Turns, Watches } from './calls/reads.ts';
+import { Reads, Turns } from './calls/reads.ts';
 import { Router } from './calls/router.ts';
 import { StatusQueries } from './calls/status-queries.ts';
 import { TentativeWrites } from './calls/tentative-writes.ts';
 import { TransactionCalls } from './calls/transaction-calls.ts';
+import { Watches } from './calls/watches.ts';
 import { AllReplicas, Expirations, Writes } from './calls/writes.ts';
 import { ClusterTime, HybridClock } from './clocks/hlc.ts';
 import type { Input, NodeOptions, Ready } from './contract.ts';
@@ -61,7 +63,8 @@ function createParts(node: NodeOptions) {
   const saver = new StateSaver(shared);
   const allReplicas = new AllReplicas(calls, liveness);
   const writes = new Writes(calls, allReplicas, liveness, clock, time, bounds, supports);
-  const reads = new Reads(calls, writes, allReplicas, liveness);
+  const confirmations = new Confirmations({ ...shared, supports });
+  const reads = new Reads({ ...shared, writes, allReplicas, confirmations });
   return {
     ...shared,
     supports,
@@ -71,13 +74,14 @@ function createParts(node: NodeOptions) {
     holds,
     allReplicas,
     writes,
+    confirmations,
     reads,
     turns: new Turns(calls, reads),
     administration: new Administration(calls, liveness),
     tentativeWrites: new TentativeWrites({ ...shared, holds, supports }),
     transactions: new TransactionCalls({ ...shared, writes }),
     leases: new Leases(calls, reads, replicas, clock),
-    watches: new Watches(calls, reads, bounds),
+    watches: new Watches(calls, reads, replicas, bounds),
     expirations: new Expirations(replicas, clock, time, holds),
   };
 }
@@ -312,7 +316,7 @@ export class Node {
 
   #processOutput(replica: Replica): void {
     if (replica.dropped) return;
-    const { configuration } = replica.point;
+    const { configuration, index } = replica.point;
     for (;;) {
       const output = replica.raft.takeOutput();
       if (output === null) break;
@@ -320,6 +324,7 @@ export class Node {
     }
     if (replica.point.configuration !== configuration) this.#rebalancer.onStep();
     if (replica.hasLeftGroup || !replica.raft.isLeader) this.#onFollowing(replica);
+    else if (replica.appliedIndex !== index) this.#parts.watches.onState(replica);
     this.#leadership.observe(replica);
     const { isQuiet, restingTicks } = replica.raft;
     if (isQuiet) this.#awake.delete(replica);
@@ -374,6 +379,7 @@ export class Node {
     this.#parts.tentativeWrites.tick(ticks);
     this.#parts.transactions.tick(ticks);
     this.#parts.turns.tick();
+    this.#parts.confirmations.tick();
     this.#parts.holds.tick();
     this.#parts.expirations.tick(ticks);
     this.#parts.leases.tick(observedTicks);
@@ -426,6 +432,10 @@ export class Node {
         this.#router.onRequest({ kind: 'node', node: from }, message.request);
         return;
       }
+      case 'confirm':
+      case 'confirmed':
+        this.#parts.confirmations.onMessage(from, message);
+        return;
       case 'forwarded':
         this.#forwarding.onReply(message.reply);
         return;

@@ -1,18 +1,25 @@
-// Serves the reads of clients: values, scans, pins, turns of competing transactions, and watches.
+// Serves the reads of clients: values, scans, pins, and turns of competing transactions.
 
 import type { Partition } from '../data/partition.ts';
 import type { KeyRow } from '../model/applied-state.ts';
 import type { CommitCommand, PrepareCommand } from '../model/command.ts';
 import type { Entry } from '../model/configuration.ts';
-import { type LogIndex, logIndex, type NodeId, type Tick, tick } from '../model/ids.ts';
+import { type GroupId, type LogIndex, type NodeId, type Tick, tick } from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
-import type { ReadOperation, Result, WatchOperation } from '../model/operation.ts';
+import type {
+  GroupPage,
+  Others,
+  ReadOperation,
+  Result,
+  WatchOperation,
+} from '../model/operation.ts';
 import { nowhere, refuse } from '../model/refusal.ts';
-import type { Fence } from '../model/transaction.ts';
+import { type Fence, wireBytes } from '../model/transaction.ts';
 import type { RaftOutput } from '../raft/contract.ts';
 import { type Liveness, nameOf, reachOf } from '../replicas/liveness.ts';
 import type { Replica } from '../replicas/replica.ts';
 import type { Call, Calls } from './calls.ts';
+import type { Confirmations, Round } from './confirmations.ts';
 import { type AllReplicas, fencedMessage, type Writes } from './writes.ts';
 
 type ConfirmedRead = Exclude<ReadOperation, { readonly kind: 'unpin' }>;
@@ -31,6 +38,8 @@ interface Question {
   readonly answer: () => Result;
   /** The transactions that may be about to change the response. */
   readonly writers: () => readonly string[];
+  /** Confirms the other partitions that the response covers. */
+  readonly round?: Round | undefined;
 }
 
 type ReadResult = Extract<Result, { readonly kind: 'read' }>;
@@ -40,15 +49,23 @@ export function readResult(item: KeyRow | null, partition: Partition, via: NodeI
   return { kind: 'read', ...partition.stored(item), via };
 }
 
-export function scanResult(
-  operation: Extract<ReadOperation, { readonly kind: 'scan' }>,
-  partition: Partition,
-): Result {
+type ScanOperation = Extract<ReadOperation, { readonly kind: 'scan' }>;
+
+export function scanResult(operation: ScanOperation, partition: Partition): Result {
   const { pin } = operation;
   const page = pin ? partition.scanPinned(operation, pin) : partition.scan(operation);
   if (page !== null) return { kind: 'scanned', ...page };
   const message = 'the replica no longer has the state that was pinned';
   return refuse({ reason: 'compacted', effect: 'none', message, reach: nowhere });
+}
+
+interface ReadOptions {
+  readonly calls: Calls;
+  readonly writes: Writes;
+  readonly allReplicas: AllReplicas;
+  readonly confirmations: Confirmations;
+  readonly liveness: Liveness;
+  readonly bounds: Pick<Bounds, 'scanBytesMax'>;
 }
 
 /**
@@ -61,8 +78,12 @@ export class Reads {
   readonly #writes: Writes;
   readonly #allReplicas: AllReplicas;
   readonly #liveness: Liveness;
+  readonly #confirmations: Confirmations;
+  readonly #bytesMax: number;
 
-  constructor(calls: Calls, writes: Writes, allReplicas: AllReplicas, liveness: Liveness) {
+  constructor({ calls, writes, allReplicas, confirmations, liveness, bounds }: ReadOptions) {
+    this.#confirmations = confirmations;
+    this.#bytesMax = bounds.scanBytesMax;
     this.#calls = calls;
     this.#writes = writes;
     this.#allReplicas = allReplicas;
@@ -79,12 +100,22 @@ export class Reads {
       this.#writes.raise(call, replica, fence, () => this.start(read));
       return;
     }
+    const isShared = operation.kind === 'scan' && operation.pin === undefined;
+    const round = isShared ? this.share(call, replica, operation) : undefined;
     this.ask({
       call,
       replica,
-      answer: () => this.#refusalOf(read, fence) ?? this.#read(read),
+      round,
+      answer: () => this.#refusalOf(read, fence) ?? this.#read(read, round),
       writers: () => writersOf(partition, operation),
     });
+  }
+
+  /** Begins to confirm the other partitions of a request. `all` and a fence need work in each partition. */
+  share(call: Call, replica: Replica, { others }: ScanOperation | WatchOperation) {
+    const { consistency, fence } = call.request;
+    if (others === undefined || consistency !== 'quorum' || fence !== undefined) return undefined;
+    return this.#confirmations.begin(call, replica, others);
   }
 
   /**
@@ -130,7 +161,7 @@ export class Reads {
     // Wait only for the transactions that were already open when `index` was applied. Any that began later
     // can count as happening after this read.
     const open = isApplied ? stillOpen(replica, writers ?? question.writers) : null;
-    if (open === null || open.length > 0) {
+    if (open === null || open.length > 0 || question.round?.isPending) {
       const next = () => this.#onConfirmed(question, index, open);
       this.#calls.wait(call, { for: 'state', replica, next });
     } else if (call.request.consistency === 'all') {
@@ -145,8 +176,12 @@ export class Reads {
     return refuse({ reason: 'fenced', effect: 'none', message: fencedMessage, reach });
   }
 
-  #read({ replica, partition, operation }: ReadRequest): Result {
-    if (operation.kind === 'scan') return scanResult(operation, partition);
+  #read({ replica, partition, operation }: ReadRequest, round: Round | undefined): Result {
+    if (operation.kind === 'scan') {
+      const own = scanResult(operation, partition);
+      if (round === undefined || own.kind !== 'scanned') return own;
+      return { ...own, ...this.#scanOthers(operation, round, wireBytes(own.entries)) };
+    }
     if (operation.kind === 'pin') {
       const index = partition.pin(operation, replica.appliedIndex);
       return { kind: 'pinned', index, holder: this.#liveness.self };
@@ -157,6 +192,21 @@ export class Reads {
     const via = this.#liveness.self;
     const result = readResult(item, partition, via);
     return operation.turn ? { ...result, turn: true } : result;
+  }
+
+  /** A partition whose page does not fit into the response is left to a request of its own. */
+  #scanOthers(operation: ScanOperation, round: Round, ownBytes: number): Others<GroupPage> {
+    const others: GroupPage[] = [];
+    const unserved: GroupId[] = [];
+    let bytes = ownBytes;
+    for (const group of operation.others ?? []) {
+      const found = bytes > this.#bytesMax ? null : round.find(group, operation.prefix);
+      const page = found?.partition.scan(operation);
+      bytes += wireBytes(page?.entries ?? []);
+      if (page === undefined || bytes > this.#bytesMax) unserved.push(group);
+      else if (page.entries.length > 0) others.push({ group, ...page });
+    }
+    return { others, unserved };
   }
 
   #refuse({ call, replica }: Question, reason: 'not-leader' | 'overloaded'): void {
@@ -179,7 +229,7 @@ function stillOpen(
 }
 
 /** The open transactions that write what is read. */
-function writersOf({ transactions }: Partition, operation: ConfirmedRead | WatchOperation) {
+export function writersOf({ transactions }: Partition, operation: ConfirmedRead | WatchOperation) {
   if (operation.kind === 'pin') return transactions.locks.writersWith('');
   if (operation.kind === 'conflicts') return [];
   if (operation.kind === 'scan') return transactions.locks.writersWith(operation.prefix);
@@ -276,106 +326,4 @@ function hasUsed({ payload }: Entry, key: string, version: number): boolean {
 
 function hasPart(command: { readonly kind: string }): command is CommitCommand | PrepareCommand {
   return command.kind === 'commit' || command.kind === 'prepare';
-}
-
-interface WatchRequest {
-  readonly call: Call;
-  readonly replica: Replica;
-  readonly partition: Partition;
-  readonly operation: WatchOperation;
-}
-
-/**
- * Serves the watch requests of clients. A request is answered as soon as there is a change after the index
- * that the client has seen. If nothing changes, it gets an empty response shortly before its timeout, which
- * tells the client the replica's current index.
- *
- * Clients ask the leader, because a leader that falls behind is replaced, and a follower is not. With
- * consistency `one` they ask any replica, for changes that the leader no longer has.
- */
-export class Watches {
-  readonly #calls: Calls;
-  readonly #reads: Reads;
-  readonly #bytesMax: number;
-
-  constructor(calls: Calls, reads: Reads, { scanBytesMax }: Pick<Bounds, 'scanBytesMax'>) {
-    this.#calls = calls;
-    this.#reads = reads;
-    this.#bytesMax = scanBytesMax;
-  }
-
-  start(request: WatchRequest): void {
-    const { call, replica, partition, operation } = request;
-    const { after } = operation;
-    const noChanges = (): Result => ({ kind: 'changes', upTo: replica.appliedIndex, changes: [] });
-    if (after === null) {
-      // An acknowledged write may not be applied here yet, such as this partition's share of a transaction.
-      // A new watch must not deliver it, so it begins like a read.
-      const writers = () => writersOf(partition, operation);
-      this.#reads.ask({ call, replica, answer: noChanges, writers });
-    } else if (after < partition.changes.floor && isUnchanged(request, after)) {
-      this.#calls.answer(call, noChanges());
-    } else if (after < partition.changes.floor) {
-      const message = `${nameOf(replica)} has only the changes after ${partition.changes.floor} here`;
-      this.#calls.refuse(call, replica, { reason: 'compacted', message });
-    } else if (after > replica.raft.view().lastIndex && replica.raft.leader !== null) {
-      // Only the leader knows whether the index exists, and only once it has confirmed that it still leads.
-      const message = `${nameOf(replica)} has no index ${after} here`;
-      const reach = { ...nowhere, leader: replica.raft.leader };
-      const answer = () => refuse({ reason: 'invalid', effect: 'none', message, reach });
-      if (replica.raft.isLeader) this.#reads.ask({ call, replica, answer, writers: () => [] });
-      else this.#calls.refuse(call, replica, { reason: 'not-leader', message });
-    } else this.#check(request, after);
-  }
-
-  /** Releases the watchers that a replica cannot serve because it does not lead. */
-  onFollowing(replica: Replica): void {
-    this.#calls.wake(replica, 'change', undefined);
-  }
-
-  /** Looks for changes after the index `checked`. Up to that index, no change matches the watch. */
-  #check(request: WatchRequest, checked: LogIndex): void {
-    const { call, replica, partition, operation } = request;
-    // A snapshot has replaced the state since the last check, so start over.
-    if (checked < partition.changes.floor) {
-      this.start(request);
-      return;
-    }
-    const upTo = logIndex(Math.max(replica.appliedIndex, checked));
-    const { what, text } = operation;
-    const bytesMax = this.#bytesMax;
-    const found = partition.changes.find({ what, text, after: checked, upTo, bytesMax });
-    const answer = () => this.#calls.answer(call, { kind: 'changes', ...found });
-    if (found.changes.length > 0) answer();
-    else if (mayKeepWatcher(request)) {
-      const next = () => this.#check(request, upTo);
-      const atDeadline = () => {
-        // A quiet leader would not notice that a node which cannot reach it has taken over.
-        if (replica.raft.isLeader) replica.raft.wake();
-        replica.touch();
-        answer();
-      };
-      this.#calls.wait(call, { for: 'change', replica, next, atDeadline });
-    } else if (upTo !== operation.after) {
-      // The next replica may have begun with a snapshot, so the client needs to know how far nothing changed.
-      answer();
-    } else {
-      const message = `this node does not lead ${nameOf(replica)}`;
-      this.#calls.refuse(call, replica, { reason: 'not-leader', message });
-    }
-  }
-}
-
-/**
- * Large writes of other keys can displace all changes between two requests of a watcher. It has missed
- * nothing if its key still has a version from before.
- */
-function isUnchanged({ partition, operation }: WatchRequest, after: LogIndex): boolean {
-  return operation.what === 'key' && partition.lastChangeOf(operation.text) <= after;
-}
-
-function mayKeepWatcher({ call, replica }: WatchRequest): boolean {
-  const { isLeader, leader } = replica.raft;
-  if (replica.dropped || replica.hasLeftGroup) return false;
-  return call.request.consistency === 'one' ? leader !== null : isLeader;
 }

@@ -33,10 +33,11 @@ import type { Call, Caller, Calls } from './calls.ts';
 import { type Forwarding, Route } from './forwarding.ts';
 import type { Heaps } from './heaps.ts';
 import type { Holds } from './holds.ts';
-import { type Reads, readResult, scanResult, type Turns, type Watches } from './reads.ts';
+import { type Reads, readResult, scanResult, type Turns } from './reads.ts';
 import type { StatusQueries } from './status-queries.ts';
 import type { TentativeWrites } from './tentative-writes.ts';
 import type { TransactionCalls } from './transaction-calls.ts';
+import type { Watches } from './watches.ts';
 import type { Writes } from './writes.ts';
 
 interface RouterOptions {

@@ -155,6 +155,12 @@ export function jointVote(
   return joint;
 }
 
+/** A decision needs a majority of each of these sets. */
+export function votingSetsOf(configuration: Configuration): readonly (readonly NodeId[])[] {
+  const { voters, votersOutgoing } = configuration;
+  return votersOutgoing.length > 0 ? [voters, votersOutgoing] : [voters];
+}
+
 /** How the nodes of a cluster can agree. */
 export const consensusNames = ['raft', 'pbft'] as const;
 export type ConsensusName = (typeof consensusNames)[number];

@@ -89,6 +89,8 @@ export const features = {
    * transaction can write an exact expiry time.
    */
   mergedExpiry: 7,
+  /** One message confirms the leadership of many partitions. */
+  sharedReads: 7,
 } as const;
 
 export type Feature = keyof typeof features;

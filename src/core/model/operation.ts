@@ -65,6 +65,8 @@ export type ReadOperation =
       readonly limit: number;
       /** Reads the keys as they were when they were pinned. */
       readonly pin?: PinRef;
+      /** Asks for the same page of these partitions too, if the node leads them (`Others`). */
+      readonly others?: readonly GroupId[];
     }
   | PinOperation
   /** Ends the hold of a pin, and also the pin itself unless `keepsKeys` is true. */
@@ -115,6 +117,10 @@ export interface WatchOperation {
   readonly what: 'key' | 'prefix';
   readonly text: string;
   readonly after: LogIndex | null;
+  /** Watches these partitions too, if the node leads them (`Others`). */
+  readonly others?: readonly GroupId[];
+  /** The index `after` of each of them, unless that is null. */
+  readonly afters?: readonly LogIndex[];
 }
 
 /** Answered by the node that is asked, from its own state. */
@@ -296,6 +302,28 @@ export interface ScanEntry extends Stored {
   readonly value: Uint8Array;
 }
 
+/**
+ * The response for the other partitions of a request. One that is in neither list has nothing to report. If
+ * the lists are absent, none was served.
+ */
+export interface Others<Part> {
+  readonly others?: readonly Part[];
+  /** These need a request of their own. */
+  readonly unserved?: readonly GroupId[];
+}
+
+export interface GroupPage {
+  readonly group: GroupId;
+  readonly entries: readonly ScanEntry[];
+  readonly next: string | null;
+}
+
+export interface GroupChangeList {
+  readonly group: GroupId;
+  readonly upTo: LogIndex;
+  readonly changes: readonly Change[];
+}
+
 /** A change of a key by one log entry. */
 export interface Change {
   readonly key: string;
@@ -347,14 +375,16 @@ export type Result =
       /** True if the caller asked for a turn, and it is now its turn to change the key. */
       readonly turn?: boolean;
     }
-  | {
+  | (Others<GroupPage> & {
       readonly kind: 'scanned';
       readonly entries: readonly ScanEntry[];
       /** Pass as `after` to get the next page; null at the end. */
       readonly next: string | null;
       /** At `one`: the range may lack writes from just before a restart (replicas/undecided-entries.ts). */
       readonly isUndecided?: boolean;
-    }
+      /** Only sent by nodes of 528c38f9. The field keeps its place in the message. */
+      readonly isPinned?: boolean;
+    })
   /** `holder` is the only node that has the pin, or null if all nodes have it. */
   | { readonly kind: 'pinned'; readonly index: LogIndex; readonly holder: NodeId | null }
   | { readonly kind: 'unpinned' }
@@ -377,7 +407,7 @@ export type Result =
       readonly values: readonly ReadValue[];
     }
   /** All changes after `after` and up to the index `upTo`. */
-  | { readonly kind: 'changes'; readonly upTo: LogIndex; readonly changes: readonly Change[] }
+  | (Others<GroupChangeList> & { readonly kind: 'changes' } & Omit<GroupChangeList, 'group'>)
   | { readonly kind: 'lease'; readonly lease: LogIndex }
   | { readonly kind: 'holder'; readonly holder: LockHolder | null }
   /** The partition has merged the write. */

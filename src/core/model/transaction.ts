@@ -106,6 +106,18 @@ export function valueBytes(values: readonly ReadValue[]): number {
   return values.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
 }
 
+/** Estimates the encoded size. A version has a few hundred bytes at most. */
+export function wireBytes(
+  values: readonly Pick<ReadValue, 'key' | 'value' | 'siblings'>[],
+): number {
+  let bytes = 0;
+  for (const { key, value, siblings = [] } of values) {
+    bytes += 256 + 3 * key.length + (value?.length ?? 0);
+    for (const sibling of siblings) bytes += sibling.length;
+  }
+  return bytes;
+}
+
 /** The size of their other concurrent values. */
 export function siblingBytes(values: readonly Pick<ReadValue, 'siblings'>[]): number {
   return values

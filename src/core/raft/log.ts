@@ -9,6 +9,7 @@ import {
   type HardState,
   type LogStart,
   membersOf,
+  votingSetsOf,
 } from '../model/configuration.ts';
 import {
   compareIds,
@@ -266,8 +267,7 @@ export class Configurations {
   }
 
   #refresh(): void {
-    const { voters, votersOutgoing } = this.current;
-    this.#votingSets = votersOutgoing.length > 0 ? [voters, votersOutgoing] : [voters];
+    this.#votingSets = votingSetsOf(this.current);
   }
 }
 

@@ -185,7 +185,10 @@ export class Database implements Db {
 
   scan(options: ScanOptions = {}): AsyncGenerator<Entry, void, undefined> {
     const undecided = new Set<GroupId>();
-    return scanOf(this.#scan(options, (query) => this.#fetchPage(query, options, undecided)));
+    const fetchPage = (query: PageQuery) => this.#fetchPage(query, options, undecided);
+    const { consistency = 'quorum', via, fence } = options;
+    const isShared = consistency === 'quorum' && via === undefined && fence === undefined;
+    return scanOf(this.#scan(options, fetchPage, isShared));
   }
 
   /** Lets `read` scan one point in time (`readSnapshot`). This is for commands, and not part of `Db`. */
@@ -195,16 +198,24 @@ export class Database implements Db {
   ): Promise<string | null> {
     const name = `${this.#requests.platform.uniqueId()}/${++this.#snapshots}`;
     return readSnapshot(this.#requests, { ...options, name }, (fetchPage) =>
-      read({ scan: (range = {}) => scanOf(this.#scan(range, fetchPage)) }),
+      read({ scan: (range = {}) => scanOf(this.#scan(range, fetchPage, false)) }),
     );
   }
 
-  async *#scan(options: ScanOptions, fetch: FetchPage): AsyncGenerator<PagedEntry[]> {
+  /** `isShared`: a node can answer for all partitions that it leads. */
+  async *#scan(
+    options: ScanOptions,
+    fetch: FetchPage,
+    isShared: boolean,
+  ): AsyncGenerator<PagedEntry[]> {
     const limit = checkLimit(options);
     const { after = null } = options;
     if (after !== null) checkKey(after);
     checkPrefix(options.prefix);
-    const partitions = await this.#requests.partitions();
+    const groups = await this.#requests.allPartitions();
+    const partitions = isShared
+      ? [...this.#requests.byLeader(groups).values()]
+      : groups.map((group) => [group]);
     const pageEntriesMax = this.#options.scanEntriesMax;
     const fetchPage = (query: PageQuery) => fetch(query, options.prefix ?? '');
     const nextTurn = () => new Promise<void>((done) => this.#requests.platform.nextTurn(done));
@@ -409,13 +420,9 @@ export class Database implements Db {
   }
 
   /** `undecided` has the partitions that this scan has already reported. */
-  async #fetchPage(
-    { group, after, limit }: PageQuery,
-    options: ScanOptions,
-    undecided: Set<GroupId>,
-  ): Promise<Page> {
-    const prefix = options.prefix ?? '';
-    const operation: Operation = { kind: 'scan', group, prefix, after, limit };
+  async #fetchPage(query: PageQuery, options: ScanOptions, undecided: Set<GroupId>): Promise<Page> {
+    const { group } = query;
+    const operation: Operation = { kind: 'scan', prefix: options.prefix ?? '', ...query };
     const msDefault = options.consistency === 'one' ? scanAtOneMs : readMs;
     const page = expectKind(await this.#requests.run(operation, options, msDefault), 'scanned');
     if (page.isUndecided && !undecided.has(group)) {

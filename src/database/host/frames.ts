@@ -6,7 +6,7 @@ import type { ControlRow } from '../../core/model/control-row.ts';
 import type { ClusterId, ConnectionId, Lane, NodeId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import { type Reply, type Result, requestBytes } from '../../core/model/operation.ts';
-import { partBytes, type ReadValue, siblingBytes } from '../../core/model/transaction.ts';
+import { partBytes, siblingBytes, wireBytes } from '../../core/model/transaction.ts';
 import type { PbftMessage } from '../../core/pbft/contract.ts';
 import { decodePeerFrame, encodePeerFrame, type PeerHeader } from '../../foundation/wire/frame.ts';
 
@@ -84,7 +84,7 @@ function messageBytes(message: PeerMessage): number {
     case 'transaction': {
       const { message: inner } = message;
       if (inner.kind === 'prepare') return 256 + partBytes(inner.part);
-      return inner.kind === 'voted' ? 256 + valueBytes(inner.values) : 256;
+      return inner.kind === 'voted' ? 256 + wireBytes(inner.values) : 256;
     }
     case 'forwarded':
       return resultBytes(message.reply.result);
@@ -125,21 +125,21 @@ function resultBytes(result: Result): number {
   if (result.kind === 'read') return 96 + (result.value?.length ?? 0) + siblingBytes([result]);
   if (result.kind === 'conflicts' && result.conflicts.length > 0) return limits.scanBytesMax;
   if (result.kind === 'records') return 128 + result.records.text.length;
-  if (result.kind === 'scanned') return 128 + valueBytes(result.entries);
+  if (result.kind === 'scanned')
+    return [result, ...(result.others ?? [])].reduce(
+      (sum, { entries }) => sum + 128 + wireBytes(entries),
+      0,
+    );
   if (result.kind === 'replica') return 4096 + (result.view?.value?.length ?? 0);
   if (result.kind === 'control')
     return rowBytes(result.row) + result.locks.length * limits.lockValueBytesMax;
-  if (result.kind === 'transacted') return 256 + valueBytes(result.values);
-  if (result.kind === 'changes') return 128 + valueBytes(result.changes);
+  if (result.kind === 'transacted') return 256 + wireBytes(result.values);
+  if (result.kind === 'changes')
+    return [result, ...(result.others ?? [])].reduce(
+      (sum, { changes }) => sum + 128 + wireBytes(changes),
+      0,
+    );
   return 128;
-}
-
-/** Keys and versions have a few hundred bytes at most. */
-function valueBytes(values: readonly Pick<ReadValue, 'key' | 'value' | 'siblings'>[]): number {
-  return values.reduce(
-    (sum, { key, value }) => sum + 256 + key.length + (value?.length ?? 0),
-    siblingBytes(values),
-  );
 }
 
 function rowBytes({ members, removed, placement }: ControlRow): number {

@@ -399,6 +399,8 @@ const known: Readonly<Record<MessageKind, true>> = {
   'ask-release': true,
   released: true,
   'report-released': true,
+  confirm: true,
+  confirmed: true,
   prepare: true,
   voted: true,
   resolve: true,

@@ -7,6 +7,8 @@ import type {
   ClientSeal,
   Conflict,
   ConflictingWrite,
+  GroupChangeList,
+  GroupPage,
   LockStatus,
   Operation,
   PinRef,
@@ -110,6 +112,8 @@ const writesWith = (
  */
 export const loggedWrite = union<WriteOperation>(writesWith(value, vector));
 
+const someGroups = optional(list(group, groupsMax));
+
 export const operation = union<Operation>({
   ...writesWith(copiedValue, clientContext),
   get: [4, { key, turn: optional(flag) }],
@@ -121,6 +125,7 @@ export const operation = union<Operation>({
       after: nullable(keyPrefix),
       limit: count,
       pin: optional(struct<PinRef>({ name: pinName, index })),
+      others: someGroups,
     },
   ],
   status: [6, {}],
@@ -135,7 +140,14 @@ export const operation = union<Operation>({
   transact: [15, { parts: list(struct<GroupPart>({ group, part: part(copiedValue) }), groupsMax) }],
   watch: [
     16,
-    { group, what: word({ key: 1, prefix: 2 }), text: keyPrefix, after: nullable(index) },
+    {
+      group,
+      what: word({ key: 1, prefix: 2 }),
+      text: keyPrefix,
+      after: nullable(index),
+      others: someGroups,
+      afters: optional(list(index, groupsMax)),
+    },
   ],
   'lease-begin': [17, { ttlMs: count, client: clientName }],
   'lease-renew': [18, { lease: index }],
@@ -344,6 +356,9 @@ const replicaView = struct<ReplicaView<Excerpt>>({
   voters: optional(list(text(64), membersMax)),
 });
 
+const page = { entries: list(scanEntry, listMax), next: nullable(keyPrefix) };
+const changeList = { upTo: index, changes: list(change, listMax) };
+
 export const result = union<Result>({
   written: [1, { version, acks: nodes, number: nullable(integer), via: node }],
   read: [
@@ -360,10 +375,11 @@ export const result = union<Result>({
   scanned: [
     3,
     {
-      entries: list(scanEntry, listMax),
-      next: nullable(keyPrefix),
+      ...page,
       isUndecided: optional(flag),
-      // Nodes of 528c38f9 send one more flag, so the next field needs a placeholder before it.
+      isPinned: optional(flag),
+      others: optional(list(struct<GroupPage>({ group, ...page }), groupsMax)),
+      unserved: someGroups,
     },
   ],
   status: [4, { status: nodeStatus }],
@@ -378,7 +394,14 @@ export const result = union<Result>({
     12,
     { txn: text(256), outcome, why: nullable(abortCause), values: list(readValue, listMax) },
   ],
-  changes: [13, { upTo: index, changes: list(change, listMax) }],
+  changes: [
+    13,
+    {
+      ...changeList,
+      others: optional(list(struct<GroupChangeList>({ group, ...changeList }), groupsMax)),
+      unserved: someGroups,
+    },
+  ],
   lease: [14, { lease: index }],
   holder: [15, { holder: nullable(lockHolder) }],
   records: [16, { records: struct<Records>({ until: real, text: text(listMax) }) }],

@@ -153,6 +153,8 @@ const pbftMessage = union<PbftMessage>({
   ],
 });
 
+const confirmation = { round: count, groups, terms: list(term, listMax) };
+
 export const peerMessage = union<PeerMessage>({
   group: [1, { group, message: raftMessage }],
   alive: [2, { wallMs: optional(real), pressure: optional(word({ full: 1, critical: 2 })) }],
@@ -170,4 +172,6 @@ export const peerMessage = union<PeerMessage>({
   'report-released': [14, { node, groups, epoch: withDefault(count, 0) }],
   transaction: [15, { group, message: transactionMessage, isRelayed: flag }],
   pbft: [16, { message: pbftMessage }],
+  confirm: [17, confirmation],
+  confirmed: [18, confirmation],
 });

@@ -1,6 +1,7 @@
+// Reads a file as `dsys copy` does, and keeps all its entries.
+
 import { readSourceFile } from '../../../src/cluster/data/source-file.ts';
 
-/** All that `dsys copy` reads from the file. */
 export async function loadFile(path, options = {}) {
   const entries = [];
   const file = await readSourceFile(path, { prefix: '', ...options }, async (pages) => {

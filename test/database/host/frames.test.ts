@@ -111,8 +111,10 @@ describe('frames', () => {
       id: 1,
       result: { kind: 'read', value: null, version: null, via: node2 },
     } as const;
-    const scan = { id: 2, result: { kind: 'scanned', entries: [], next: null } } as const;
-    const replies = [small, small, scan, small].map((reply) => ({ connection, reply }));
+    const page = (bytes) => ({ entries: [{ key: 'k', value: new Uint8Array(bytes) }], next: null });
+    const narrow = { id: 2, result: { kind: 'scanned', ...page(1) } };
+    const wide = { id: 3, result: { kind: 'scanned', ...page(1), others: [page(1 << 20)] } };
+    const replies = [small, narrow, wide, small].map((reply) => ({ connection, reply }));
     expect(packReplies(replies).map((batch) => batch.replies.length)).toEqual([3, 1]);
   });
 });

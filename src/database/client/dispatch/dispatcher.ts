@@ -258,7 +258,11 @@ export class Dispatcher implements Engine {
     if (!this.#calls.has(call)) return;
     if (result.kind === 'control') this.#discovery.learnMembers(result);
     if (result.kind === 'refused') this.#onRefusal(attempt, result.refusal);
-    else if (this.#end(call)) call.resolve(result);
+    else if (this.#end(call)) {
+      const isFromLeader = call.consistency !== 'one' && !attempt.request.forward;
+      if (isFromLeader) this.#routing.assumeLeader(call.group, attempt.connection.node);
+      call.resolve(result);
+    }
   }
 
   #onRefusal(attempt: Attempt, refusal: Refusal): void {

@@ -134,6 +134,11 @@ export class Requests {
     return Array.from({ length: await this.partitions() }, (_, at) => groupId(at + 1));
   }
 
+  /** Groups the partitions by their last known leader, which is null if none is known. */
+  byLeader(groups: readonly GroupId[]): Map<NodeId | null, GroupId[]> {
+    return Map.groupBy(groups, (group) => this.#routing.leaderOf(group));
+  }
+
   async partitionOf(key: string): Promise<GroupId> {
     return groupOfKey(key, await this.partitions());
   }

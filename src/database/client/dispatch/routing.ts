@@ -114,6 +114,12 @@ export class RoutingTable {
     return leader !== null && leader !== known.leader;
   }
 
+  /** A node that has served a request is the leader, unless another one has been named since. */
+  assumeLeader(group: GroupId | null, node: NodeId): void {
+    const route = group === null ? undefined : this.#routes.get(group);
+    if (route !== undefined) route.leader ??= node;
+  }
+
   /** The node died or is stopping, so it leads no group. */
   forgetLeader(node: NodeId): void {
     for (const route of this.#routes.values()) if (route.leader === node) route.leader = null;

@@ -2,11 +2,11 @@
 // running low, and passes on the entries up to the lowest key that any partition has reached. Pages are read
 // at different times, so the result is no snapshot.
 
-import { type GroupId, groupId } from '../../../core/model/ids.ts';
-import type { ScanEntry } from '../../../core/model/operation.ts';
+import type { GroupId } from '../../../core/model/ids.ts';
+import type { GroupPage, Others, ScanEntry } from '../../../core/model/operation.ts';
 import { paginate } from '../../../foundation/pages.ts';
 
-export interface Page {
+export interface Page extends Others<GroupPage> {
   readonly entries: readonly ScanEntry[];
   /** Start of the next page; null at the end. */
   readonly next: string | null;
@@ -16,10 +16,12 @@ export interface PageQuery {
   readonly group: GroupId;
   readonly after: string | null;
   readonly limit: number;
+  readonly others?: readonly GroupId[];
 }
 
 interface MergeOptions {
-  readonly partitions: number;
+  /** All partitions. One request asks for the first pages of those in the same list. */
+  readonly partitions: readonly (readonly GroupId[])[];
   /** Continues after this key. */
   readonly after: string | null;
   /** Maximum number of entries. */
@@ -34,14 +36,11 @@ interface MergeOptions {
 const firstPageEntriesMax = 128;
 
 export async function* mergePartitions(options: MergeOptions): AsyncGenerator<ScanEntry[]> {
-  const { partitions, limit, pageEntriesMax } = options;
-  const cursors = Array.from({ length: partitions }, (_, i) => new Cursor(groupId(i + 1), options));
+  const { limit, pageEntriesMax } = options;
+  const cursors = await openCursors(options);
   let left = limit;
-  const refill = (entries = pageEntriesMax) =>
-    cursors.filter(({ isLow }) => isLow).map((each) => each.fetch(Math.min(entries, left)));
-  // The hash spreads the keys evenly, so a partition rarely has more than this of a scan's first entries.
-  const likelyMax = 2 * Math.ceil(limit / partitions) + 2;
-  await Promise.all(refill(Math.min(likelyMax, firstPageEntriesMax, pageEntriesMax)));
+  const refill = () =>
+    cursors.filter(({ isLow }) => isLow).map((each) => each.fetch(Math.min(pageEntriesMax, left)));
   for (let round = 0; ; round++) {
     const ready = takeReady(cursors).slice(0, left);
     left -= ready.length;
@@ -59,6 +58,23 @@ export async function* mergePartitions(options: MergeOptions): AsyncGenerator<Sc
   }
 }
 
+/** Fetches the first pages. A partition that has no entry may get no cursor. */
+async function openCursors(options: MergeOptions): Promise<Cursor[]> {
+  const { partitions, after, pageEntriesMax } = options;
+  // The hash spreads the keys evenly, so a partition rarely has more than this of a scan's first entries.
+  const likelyMax = 2 * Math.ceil(options.limit / partitions.flat().length) + 2;
+  const limit = Math.min(likelyMax, firstPageEntriesMax, pageEntriesMax, options.limit);
+  const open = async ([group, ...others]: readonly GroupId[]): Promise<Cursor[]> => {
+    if (group === undefined) return [];
+    const query = { group, after, limit, ...(others.length > 0 && { others }) };
+    const page = await options.fetchPage(query);
+    const alone = await Promise.all((page.unserved ?? others).map((each) => open([each])));
+    const pages = [{ ...page, group }, ...(page.others ?? [])];
+    return [...pages.map((each) => new Cursor(each, options)), ...alone.flat()];
+  };
+  return (await Promise.all(partitions.map(open))).flat();
+}
+
 /** Removes the entries before which no partition can send another, and returns them in order. */
 function takeReady(cursors: readonly Cursor[]): ScanEntry[] {
   let lowest: Cursor | undefined;
@@ -71,35 +87,34 @@ function takeReady(cursors: readonly Cursor[]): ScanEntry[] {
 }
 
 class Cursor {
-  hasMore = true;
-  readonly #group: GroupId;
   readonly #options: MergeOptions;
-  #after: string | null;
-  #entries: ScanEntry[] = [];
-  #lastPageLength = 0;
+  #lastPage: Omit<GroupPage, 'entries'> & { readonly length: number };
+  #entries: ScanEntry[];
 
-  constructor(group: GroupId, options: MergeOptions) {
-    this.#group = group;
+  constructor({ group, entries, next }: GroupPage, options: MergeOptions) {
     this.#options = options;
-    this.#after = options.after;
+    this.#lastPage = { group, next, length: entries.length };
+    this.#entries = [...entries];
+  }
+
+  get hasMore(): boolean {
+    return this.#lastPage.next !== null;
   }
 
   /** The partition has sent all its keys up to this one. */
   get reached(): string {
-    return this.#after ?? '';
+    return this.#lastPage.next ?? '';
   }
 
   get isLow(): boolean {
-    return this.hasMore && 2 * this.#entries.length <= this.#lastPageLength;
+    return this.hasMore && 2 * this.#entries.length <= this.#lastPage.length;
   }
 
   async fetch(limit: number): Promise<void> {
-    const query = { group: this.#group, after: this.#after, limit };
-    const { entries, next } = await this.#options.fetchPage(query);
+    const { group, next: after } = this.#lastPage;
+    const { entries, next } = await this.#options.fetchPage({ group, after, limit });
     this.#entries = this.#entries.concat(entries);
-    this.#lastPageLength = entries.length;
-    this.#after = next;
-    this.hasMore = next !== null;
+    this.#lastPage = { group, next, length: entries.length };
   }
 
   /** Removes the entries up to the key `last`, or all of them. */

@@ -1,12 +1,15 @@
 // Follows the changes of one or all partitions. Each partition is asked for what comes after the last index
 // that it has reported, so nothing is missed when its leader changes.
 //
-//   one request per partition ─► pages ─► queue ─► the caller
-//                                         └─ full: the partitions wait
+//   one request per leading node ─► pages ─► queue ─► the caller
+//                                            └─ full: the partitions wait
+//
+// A partition that such a request does not serve is asked on its own, with all retries. As soon as it has a
+// response, it shares the request for its leader again.
 
-import { type GroupId, type LogIndex, logIndex } from '../../../core/model/ids.ts';
-import type { WatchOperation } from '../../../core/model/operation.ts';
-import { DsysError } from '../../../foundation/errors.ts';
+import { type GroupId, type LogIndex, logIndex, type NodeId } from '../../../core/model/ids.ts';
+import type { GroupChangeList, WatchOperation } from '../../../core/model/operation.ts';
+import { DsysError, ignoreFailure } from '../../../foundation/errors.ts';
 import { hashText } from '../../../foundation/wire/key-hash.ts';
 import type { Change, Changes, WatchOptions } from '../api.ts';
 import { onAbort } from '../dispatch/call.ts';
@@ -46,6 +49,14 @@ export class Watch implements Changes {
   readonly #abort = new AbortController();
   /** How far the caller has read in each partition, in the order of the partitions. */
   readonly #positions = new Map<GroupId, WatchPosition>();
+  /** How far the nodes have reported each partition. */
+  readonly #reported = new Map<GroupId, LogIndex>();
+  /** Where the watch began in each partition. */
+  readonly #starts = new Map<GroupId, WatchPosition>();
+  /** The partitions in the open request for each leader. */
+  readonly #shared = new Map<NodeId | null, readonly GroupId[]>();
+  /** False with a single partition, and with nodes that serve only one in each request. */
+  #isSharing = false;
   readonly #queue: Item[] = [];
   readonly #queueMax: number;
   #queuedBytes = 0;
@@ -116,22 +127,64 @@ export class Watch implements Changes {
     const { engine } = this.#requests;
     if (from !== undefined && engine.clusterId === null) await engine.refreshNodes(pollMs);
     const known = from === undefined ? null : parseCursor(from, engine.clusterId, groups.length);
-    const first = await Promise.all(
-      groups.map(async (group, at) => known?.[at] ?? after((await this.#ask(group, null)).upTo)),
-    );
+    this.#isSharing = groups.length > 1;
+    const present = new Map<GroupId, LogIndex>();
+    const byLeader = known === null ? [...this.#requests.byLeader(groups).values()] : [];
+    await Promise.all(byLeader.map((led) => this.#findPresent(led, present)));
     for (const [at, group] of groups.entries()) {
-      const position = first[at] ?? after(logIndex(0));
+      const position = known?.[at] ?? after(present.get(group) ?? logIndex(0));
       this.#positions.set(group, position);
-      this.#follow(group, position).catch((error: unknown) => this.#fail(error));
+      this.#starts.set(group, position);
+      // The cursor may point into the middle of a transaction. Then request the whole transaction again, and
+      // skip the changes that were already delivered.
+      this.#reported.set(group, logIndex(position.index - (position.key === null ? 0 : 1)));
     }
+    this.#follow(groups);
   }
 
-  async #follow(group: GroupId, from: WatchPosition): Promise<void> {
-    // The cursor may point into the middle of a transaction. Then request the whole transaction again, and
-    // skip the changes that were already delivered.
-    let seen = logIndex(from.key === null ? from.index : from.index - 1);
-    while (!this.#abort.signal.aborted) {
-      const { upTo, changes } = await this.#ask(group, seen);
+  async #findPresent(groups: readonly GroupId[], present: Map<GroupId, LogIndex>): Promise<void> {
+    const { pages, unserved } = await this.#askTogether(groups, null);
+    for (const { group, upTo } of pages) present.set(group, upTo);
+    const askAlone = async (group: GroupId) =>
+      present.set(group, (await this.#ask(group, null)).upTo);
+    await Promise.all(unserved.map(askAlone));
+  }
+
+  /** An open request for the same leader is replaced, so that partitions come together after a failover. */
+  #follow(groups: readonly GroupId[]): void {
+    if (this.#abort.signal.aborted) return;
+    const fail = (error: unknown) => this.#fail(error);
+    if (!this.#isSharing) for (const group of groups) this.#followAlone(group).catch(fail);
+    else
+      for (const [leader, led] of this.#requests.byLeader(groups))
+        this.#followTogether(leader, led.concat(this.#shared.get(leader) ?? [])).catch(fail);
+  }
+
+  async #followTogether(leader: NodeId | null, groups: readonly GroupId[]): Promise<void> {
+    this.#shared.set(leader, groups);
+    const afters = groups.map((group) => this.#reportedOf(group));
+    const { pages, unserved } = await this.#askTogether(groups, afters);
+    if (this.#shared.get(leader) !== groups || this.#abort.signal.aborted) return;
+    this.#shared.delete(leader);
+    await this.#enqueue(pages);
+    for (const group of unserved) this.#followAlone(group).catch((error) => this.#fail(error));
+    this.#follow(groups.filter((group) => !unserved.includes(group)));
+  }
+
+  async #followAlone(group: GroupId): Promise<void> {
+    const { upTo, changes } = await this.#ask(group, this.#reportedOf(group));
+    await this.#enqueue([{ group, upTo, changes }]);
+    this.#follow([group]);
+  }
+
+  #reportedOf(group: GroupId): LogIndex {
+    return this.#reported.get(group) ?? logIndex(0);
+  }
+
+  /** Resolves when the queue has room for more. */
+  async #enqueue(pages: readonly GroupChangeList[]): Promise<void> {
+    for (const { group, upTo, changes } of pages) {
+      const from = this.#starts.get(group) ?? after(logIndex(0));
       const skipped = deliveredBefore(changes, from);
       for (const [at, { key, value, version, txn }] of changes.entries()) {
         if (at < skipped) continue;
@@ -141,19 +194,36 @@ export class Watch implements Changes {
         const change = { key, ...ownValue(value), version, partition: group };
         this.#queue.push({ group, position, change: txn === null ? change : { ...change, txn } });
       }
-      seen = upTo;
+      this.#reported.set(group, upTo);
       // A replica that is behind must not move the cursor back to before that transaction.
       if (upTo >= from.index) this.#queue.push({ group, position: after(upTo), change: null });
-      for (const wake of this.#wakeReaders.splice(0)) wake();
-      if (this.#isFull) await new Promise<void>((resolve) => this.#wakeWriters.push(resolve));
     }
+    for (const wake of this.#wakeReaders.splice(0)) wake();
+    if (this.#isFull) await new Promise<void>((resolve) => this.#wakeWriters.push(resolve));
+  }
+
+  /** One attempt for all of these partitions. `indexes` are where they continue; null for the present. */
+  async #askTogether(groups: readonly GroupId[], indexes: readonly LogIndex[] | null) {
+    const [group, ...others] = groups;
+    if (group === undefined || !this.#isSharing) return { pages: [], unserved: groups };
+    const own = this.#operation(group, indexes?.[0] ?? null);
+    const operation = { ...own, others, ...(indexes && { afters: indexes.slice(1) }) };
+    const result = await this.#request(operation, undefined).catch(ignoreFailure);
+    if (result === null) return { pages: [], unserved: groups };
+    if (result.unserved === undefined) this.#isSharing = false;
+    const { upTo, changes, others: pages = [], unserved = others } = result;
+    return { pages: [{ group, upTo, changes }, ...pages], unserved };
+  }
+
+  #operation(group: GroupId, after: LogIndex | null): WatchOperation {
+    const { key, prefix = '' } = this.#options;
+    const what = key === undefined ? 'prefix' : 'key';
+    return { kind: 'watch', group, what, text: key ?? prefix, after };
   }
 
   /** Requests the changes after an index, and retries until a replica responds. */
   async #ask(group: GroupId, after: LogIndex | null): Promise<ResultOf<'changes'>> {
-    const { key, prefix = '' } = this.#options;
-    const what = key === undefined ? 'prefix' : 'key';
-    const operation = { kind: 'watch', group, what, text: key ?? prefix, after } as const;
+    const operation = this.#operation(group, after);
     const { platform } = this.#requests;
     const startedAt = platform.nowMs();
     let givesUpAt = startedAt + silenceMsMax;

@@ -96,7 +96,8 @@ interface Watched {
   readonly machine: MachineView;
   /** The replicas of the node, indexed by group. */
   readonly held: (Held | undefined)[];
-  readonly asked: Map<string, ObservedRequest>;
+  /** A scan of several partitions counts as a request for each. */
+  readonly asked: Map<string, readonly ObservedRequest[]>;
 }
 
 export class Observations implements Observer {
@@ -201,22 +202,30 @@ export class Observations implements Observer {
     // If the network delivers a request twice, keep the first copy, and check the response against that.
     if (watched === undefined || watched.asked.has(name)) return;
     const { partitions, committed } = this.#options;
-    const group = groupOf(request, partitions);
-    const replica = group === null ? undefined : watched.machine.node?.replica(group);
-    watched.asked.set(name, {
-      request,
-      group,
-      asLeader: replica?.raft.view().role === 'leader',
-      asCopy: replica !== undefined && !replica.hasLeftGroup && replica.isReadable(machine.name),
-      committed: group === null ? 0 : committed(group),
-    });
+    const observe = (group: GroupId | null): ObservedRequest => {
+      const replica = group === null ? undefined : watched.machine.node?.replica(group);
+      return {
+        request,
+        group,
+        asLeader: replica?.raft.view().role === 'leader',
+        asCopy: replica !== undefined && !replica.hasLeftGroup && replica.isReadable(machine.name),
+        committed: group === null ? 0 : committed(group),
+      };
+    };
+    const own = observe(groupOf(request, partitions));
+    const { operation } = request;
+    const others = own.asLeader && operation.kind === 'scan' ? (operation.others ?? []) : [];
+    // The node answers for these from its own state, whether it leads them or not.
+    watched.asked.set(name, [own, ...others.map((each) => ({ ...observe(each), asLeader: true }))]);
   }
 
   #onReply(watched: Watched, name: string, result: Result): void {
-    const asked = watched.asked.get(name);
-    if (asked === undefined) return;
+    const [own, ...others] = watched.asked.get(name) ?? [];
+    if (own === undefined) return;
     watched.asked.delete(name);
-    this.#all.onResponse(watched.machine, asked, result);
+    const unserved = result.kind === 'scanned' ? result.unserved : undefined;
+    const served = others.filter(({ group }) => unserved?.every((each) => each !== group));
+    for (const asked of [own, ...served]) this.#all.onResponse(watched.machine, asked, result);
   }
 }
 

@@ -387,7 +387,7 @@ export class FrameSize implements Invariant {
 
 /** What a node has heard as a member of one group. The times here are event numbers, not ticks. */
 interface Heard {
-  /** When each peer last answered a heartbeat. */
+  /** When each peer last answered a heartbeat or a `confirm`. */
   readonly answeredAt: Map<NodeId, number>;
   readonly configurations: { readonly at: number; readonly configuration: Configuration }[];
 }
@@ -413,9 +413,10 @@ export class ConfirmedReads implements Invariant {
     if (input.kind !== 'message') return;
     const { message } = input;
     if (message.kind === 'forward') this.#askedAt.set(message.request, this.#events);
-    if (message.kind !== 'group' || message.message.kind !== 'heartbeat-ack') return;
-    const { answeredAt } = this.#heard.get(machine).get(message.group);
-    answeredAt.set(input.from, this.#events);
+    const isAck = message.kind === 'group' && message.message.kind === 'heartbeat-ack';
+    const groups = message.kind === 'confirmed' ? message.groups : isAck ? [message.group] : [];
+    for (const group of groups)
+      this.#heard.get(machine).get(group).answeredAt.set(input.from, this.#events);
   }
 
   onView(machine: MachineView, { group }: ReplicaView, { before, now }: ReplicaChange): void {

@@ -43,6 +43,8 @@ export const expectedCoverage: readonly string[] = [
     'ask-release',
     'released',
     'report-released',
+    'confirm',
+    'confirmed',
   ].map((kind) => `message ${kind}`),
   ...[
     'request-vote',

@@ -34,9 +34,10 @@ function pager(keys: readonly string[], partitions: number, pageMax: number) {
   return { fetchPage, pages: () => pages, fetched: () => fetched };
 }
 
-function merge(options) {
+function merge({ partitions: count, ...options }) {
+  const partitions = Array.from({ length: count }, (_, at) => [at + 1]);
   const defaults = { after: null, limit: Number.POSITIVE_INFINITY, pageEntriesMax: 1000 };
-  return scanOf(mergePartitions({ ...defaults, nextTurn: async () => {}, ...options }));
+  return scanOf(mergePartitions({ ...defaults, partitions, nextTurn: async () => {}, ...options }));
 }
 
 const keysOf = (entries) => Array.fromAsync(entries, ({ key }) => key);

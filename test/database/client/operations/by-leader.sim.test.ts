@@ -1,0 +1,98 @@
+// A scan or a watch of a prefix sends one request to each leading node, however many partitions it leads.
+
+import { afterEach, expect, it, vi } from 'vitest';
+import { Requests } from '../../../../src/database/client/dispatch/requests.ts';
+import { inCluster } from '../simulated.ts';
+
+afterEach(() => vi.restoreAllMocks());
+
+const keys = [...'abcdefghijklmnopqrstuvwx'];
+const spread = { partitions: 12, leaders: 'spread', ticks: 3000 };
+const lost = { kind: 'drop', message: 'confirmed', to: [], oneWay: true, at: 100, for: 2000 };
+
+/** Returns a function that lists the requests of this kind since its last call. */
+function spyOn(kind) {
+  const run = vi.spyOn(Requests.prototype, 'run');
+  return () => run.mock.calls.splice(0).flatMap(([each]) => (each.kind === kind ? [each] : []));
+}
+
+const scan = (db, options?) => Array.fromAsync(db.scan(options), ({ key }) => key);
+const putAll = (db, value) =>
+  Promise.all(keys.map((key) => db.put(key, value, { timeoutMs: 10_000 })));
+
+async function take(watch, count) {
+  const seen = [];
+  while (seen.length < count) seen.push((await watch.next()).value);
+  return seen.map(({ key, text }) => `${key}=${text}`).sort();
+}
+
+it('a scan asks each leader once', () =>
+  inCluster(async (db, { sleep }) => {
+    await sleep(3000);
+    await putAll(db, 'v');
+    const sent = spyOn('scan');
+    expect(await scan(db)).toEqual(keys);
+    expect(sent()).toHaveLength(3);
+    expect(await scan(db, { consistency: 'all' })).toEqual(keys);
+    expect(sent()).toHaveLength(12);
+  }, spread));
+
+it('a scan asks a partition on its own if its leadership was not confirmed', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      await sleep(3000);
+      await putAll(db, 'v');
+      const sent = spyOn('scan');
+      expect(await scan(db)).toEqual(keys);
+      expect(sent()).toHaveLength(12);
+    },
+    { ...spread, faults: ['node1', 'node2', 'node3'].map((node) => ({ ...lost, from: [node] })) },
+  ));
+
+it('a watch has one open request for each leader, also after a failover and with a cursor', () =>
+  inCluster(
+    async (db, { sleep, now }) => {
+      const sent = spyOn('watch');
+      const expectShared = async (nodes) => {
+        await sleep(4000);
+        sent();
+        // An idle request ends after 1.5 seconds.
+        await sleep(1400);
+        const open = sent();
+        expect(open.length).toBeLessThanOrEqual(nodes);
+        expect(open.length).toBeGreaterThan(0);
+      };
+      await sleep(3000);
+      await putAll(db, 'before');
+      const watch = db.watch({ prefix: '' });
+      await watch.ready;
+      await putAll(db, '1');
+      expect(await take(watch, keys.length)).toEqual(keys.map((key) => `${key}=1`));
+      await expectShared(3);
+      await sleep(12_100 - now());
+      await putAll(db, '2');
+      expect(await take(watch, keys.length)).toEqual(keys.map((key) => `${key}=2`));
+      await expectShared(2);
+      await watch.return();
+      await putAll(db, '3');
+      const resumed = db.watch({ prefix: '', from: watch.cursor });
+      expect(await take(resumed, keys.length)).toEqual(keys.map((key) => `${key}=3`));
+      await expectShared(2);
+      await resumed.return();
+    },
+    { ...spread, faults: [{ kind: 'kill', node: 'node1', at: 1200, for: 1700 }] },
+  ));
+
+it('a change in any partition reaches an idle watch at once', () =>
+  inCluster(async (db, { sleep, now }) => {
+    await sleep(3000);
+    const watch = db.watch({ prefix: '' });
+    await watch.ready;
+    for (const key of keys) {
+      await db.put(key, 'v');
+      const writtenAt = now();
+      expect(await take(watch, 1)).toEqual([`${key}=v`]);
+      expect(now() - writtenAt).toBeLessThan(100);
+    }
+    await watch.return();
+  }, spread));
