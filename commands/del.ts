@@ -62,11 +62,12 @@ async function deleteMany(
       `delete all keys ${which} from cluster ${name}?`,
       dsys`del --name ${name} --prefix ${prefix} --yes`,
     );
+  const progress = await output.phases();
   const { result: keys, durationMs } = await runOperation(
     flags,
-    (db, options) => deleteKeys(db, { ...options, prefix }),
+    (db, options) => deleteKeys(db, { ...options, prefix }, { cluster, progress }),
     cluster,
-  );
+  ).finally(() => progress.stop());
   if (keys === 0 && looksLikePattern(prefix)) throw notAPattern(prefix, 'prefix');
   return {
     json: { outcome: 'ok', prefix, keys, consistency: flags.consistency, durationMs },

@@ -36,7 +36,9 @@ export default class Reset extends DsysCommand<typeof Reset> {
     expectCapability(kindOf(cluster), 'emptying');
     const question = `delete all keys of cluster ${name}?`;
     if (!flags.yes) await confirmOrRefuse(question, dsys`reset --name ${name} --yes`);
-    const keys = await withConnection(cluster, deleteAllKeys);
+    const progress = await output.phases();
+    const deleting = withConnection(cluster, (db) => deleteAllKeys(db, { cluster, progress }));
+    const keys = await deleting.finally(() => progress.stop());
     for (const warning of warningsOf(cluster)) output.note(formatAdvice(warning));
     return {
       json: { cluster: { name }, keys },

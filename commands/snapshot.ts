@@ -76,7 +76,7 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
     if (args.action === 'ls') return list();
     const name = expectName(args.action, args.snapshot);
     if (args.action === 'rm') return remove(name);
-    if (args.action === 'save') return save(name, flags);
+    if (args.action === 'save') return save(name, flags, output);
     return restore(name, { ...flags, output });
   }
 }
@@ -123,11 +123,17 @@ async function remove(name: string): Promise<CommandResult> {
   };
 }
 
-async function save(name: string, flags: FlagsOf<typeof SnapshotCommand>): Promise<CommandResult> {
+async function save(
+  name: string,
+  flags: FlagsOf<typeof SnapshotCommand>,
+  output: Output,
+): Promise<CommandResult> {
   const { pathOf, saveSnapshot, unusedName } = await import('../src/cluster/data/snapshot.ts');
   const { rescueLines } = await import('../src/ui/terminal/rescue-view.ts');
   const cluster = await openStore(flags.name);
-  const { snapshot, consistent, rescue, warnings } = await saveSnapshot(cluster, name, flags);
+  const progress = await output.phases();
+  const saving = saveSnapshot(cluster, name, { ...flags, progress });
+  const { snapshot, consistent, rescue, warnings } = await saving.finally(() => progress.stop());
   const isRescue = rescue !== undefined || readDiskLoss(cluster.paths, cluster.file) !== null;
   // Under its old name, the new cluster would replace the disks that have survived.
   const renamed = isRescue ? ['--name', unusedName('recovered', clusterNames())] : [];

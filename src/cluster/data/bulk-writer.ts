@@ -1,5 +1,4 @@
-// Writes entries to a cluster, and counts what has arrived, so that a failure can say how far it got. Keys of
-// the same partition are written together, which is about twice as fast as one by one.
+// Writes entries to a cluster, and counts what has arrived, so that a failure can say how far it got.
 
 import { dominates } from '../../core/clocks/vector.ts';
 import type { VersionVector } from '../../core/model/ids.ts';
@@ -10,7 +9,6 @@ import { DsysError } from '../../foundation/errors.ts';
 import type { Pages } from '../../foundation/pages.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { formatDuration } from '../../foundation/units.ts';
-import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import { assertNotInterrupted, type WaitProgress, waitUntil } from '../wait-until.ts';
 import {
   checkEntry,
@@ -21,13 +19,10 @@ import {
   nameOf,
   type StoreRules,
 } from './entry.ts';
+import { PartitionBatches } from './partition-batches.ts';
 import type { Remarks } from './remarks.ts';
 import { isUserKey, writeInOrder } from './user-entries.ts';
 
-/** A transaction of etcd can have 128 operations. */
-export const batchKeysMax = 100;
-/** Limits the memory of the batches that are being filled or sent. A larger value is written on its own. */
-const batchBytesMax = 128 << 10;
 const batchesMax = 64;
 /** A generous timeout, because the nodes may be busy for a while. */
 export const timeoutMs = 30_000;
@@ -59,7 +54,7 @@ export async function writeEntries(
     await writeInOrder(pages, writer);
     return writer.written;
   } catch (cause) {
-    await writer.stop(cause);
+    await writer.batches.stop(cause);
     throw cause instanceof DsysError ? withCounts(cause, writer, writing.keys) : cause;
   }
 }
@@ -105,57 +100,33 @@ class Writer {
   uncertain = 0;
   readonly #to: Destination;
   readonly #writing: Writing;
-  readonly #batches = new Map<number, { entries: MovedEntry[]; bytes: number }>();
-  readonly #open = new Set<Promise<void>>();
-  #failure: { readonly cause: unknown } | null = null;
+  readonly batches: PartitionBatches<MovedEntry>;
 
   constructor(to: Destination, writing: Writing) {
     this.#to = to;
     this.#writing = writing;
+    this.batches = new PartitionBatches({
+      partitions: can(to.kind, 'transactions') ? to.partitions : null,
+      openMax: batchesMax,
+      send: (entries) => sendOrSplit(entries, (part) => this.#send(part)),
+    });
   }
 
   /** Queues an entry. Rejects if an earlier write has failed. */
-  async add(entry: MovedEntry): Promise<void> {
+  add(entry: MovedEntry): Promise<void> {
     assertNotInterrupted(this.#writing);
     // The source may have changed since it was checked.
     checkEntry(entry, this.#to);
-    const bytes = Buffer.byteLength(entry.key) + entry.value.length;
-    if (entry.siblings || bytes > batchBytesMax || !can(this.#to.kind, 'transactions'))
-      return this.#start([entry]);
-    const partition = groupOfKey(entry.key, this.#to.partitions);
-    const batch = this.#batches.get(partition) ?? { entries: [], bytes: 0 };
-    this.#batches.set(partition, batch);
-    batch.bytes += bytes;
-    if (batch.entries.push(entry) < batchKeysMax && batch.bytes < batchBytesMax) return;
-    this.#batches.delete(partition);
-    await this.#start(batch.entries);
+    if (entry.siblings) return this.batches.start([entry]);
+    return this.batches.add(entry, Buffer.byteLength(entry.key) + entry.value.length);
   }
 
-  async flush(): Promise<void> {
-    for (const { entries } of this.#batches.values()) await this.#start(entries);
-    this.#batches.clear();
-    await Promise.all(this.#open);
-    if (this.#failure !== null) throw this.#failure.cause;
-  }
-
-  async stop(cause: unknown): Promise<void> {
-    this.#failure ??= { cause };
-    await Promise.all(this.#open);
-  }
-
-  async #start(entries: readonly MovedEntry[]): Promise<void> {
-    if (this.#open.size >= batchesMax) await Promise.race(this.#open);
-    if (this.#failure !== null) throw this.#failure.cause;
-    const ended: Promise<void> = sendOrSplit(entries, (part) => this.#send(part))
-      .catch((cause: unknown) => {
-        this.#failure ??= { cause };
-      })
-      .finally(() => this.#open.delete(ended));
-    this.#open.add(ended);
+  flush(): Promise<void> {
+    return this.batches.flush();
   }
 
   async #send(entries: readonly MovedEntry[]): Promise<void> {
-    if (this.#failure !== null) return;
+    if (this.batches.hasFailed) return;
     const { remarks, progress, keys: total } = this.#writing;
     const live = entries.filter((entry) => remarks.admit(entry, this.#to));
     const keys = live.filter(({ key }) => isUserKey(key)).length;

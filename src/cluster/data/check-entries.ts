@@ -5,14 +5,9 @@ import type { Db } from '../../database/client/api.ts';
 import type { WriteCheck } from '../../database/etcd/write-check.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Pages } from '../../foundation/pages.ts';
-import {
-  batchKeysMax,
-  type Destination,
-  sendOrSplit,
-  timeoutMs,
-  type Writing,
-} from './bulk-writer.ts';
+import { type Destination, sendOrSplit, timeoutMs, type Writing } from './bulk-writer.ts';
 import { checkEntry, type MovedEntry, type NamedKey } from './entry.ts';
+import { batchKeysMax } from './partition-batches.ts';
 import { isUserKey } from './user-entries.ts';
 
 export interface Counts {

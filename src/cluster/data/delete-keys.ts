@@ -1,39 +1,68 @@
 // Deletes many keys: for `dsys del --prefix`, for `dsys reset`, after a workload, and for clusters in tests.
 
 import type { Db, ScanOptions } from '../../database/client/api.ts';
+import { can } from '../../database/client/capabilities.ts';
+import { pagesOf } from '../../database/client/scan-pages.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { type Cluster, kindOf } from '../cluster.ts';
+import { noProgress, type WaitProgress } from '../wait-until.ts';
+import { PartitionBatches } from './partition-batches.ts';
 import { deleteUnusedParts, expectDeletable, scanUserEntries } from './user-entries.ts';
 
-/** Concurrent deletes: far fewer than a node accepts, but enough to share disk writes. */
-const deletesMax = 500;
+/** Concurrent requests: far fewer than a node accepts, but enough to share disk writes. */
+const openMax = { deletes: 500, batches: 32 };
 /** A generous timeout, because the nodes may be busy for a while. */
 const timeoutMs = 30_000;
+
+interface Deleting {
+  /** If it is given and has transactions, the keys of a partition are deleted together. */
+  readonly cluster?: Cluster;
+  readonly progress?: WaitProgress;
+}
+
+type Deleter = Pick<Db, 'scan' | 'del' | 'batch'>;
 
 /**
  * Returns the number of keys. A delete at quorum also removes the siblings of a key. This is not atomic:
  * after a failure some keys are left, and keys that are written meanwhile may stay.
  */
 export async function deleteKeys(
-  db: Pick<Db, 'scan' | 'del'>,
+  db: Deleter,
   { prefix = '', ...given }: Omit<ScanOptions, 'after' | 'limit'> = {},
+  { cluster, progress = noProgress }: Deleting = {},
 ): Promise<number> {
   const options = { timeoutMs, ...given };
-  const found: string[] = [];
+  // A transaction has neither of these options.
+  const { consistency = 'quorum', via, ...ofBatch } = options;
+  const isPlain = consistency === 'quorum' && via === undefined;
+  const isBatched = isPlain && cluster !== undefined && can(kindOf(cluster), 'transactions');
   let deleted = 0;
-  const deleteFound = async (): Promise<void> => {
-    // Wait for all of them before failing, so that the count in the error is right.
-    const deletes = found.splice(0).map((key) => db.del(key, options).then(() => deleted++));
-    await Promise.allSettled(deletes);
-    await Promise.all(deletes);
-  };
+  const batches = new PartitionBatches({
+    partitions: isBatched ? cluster.file.settings.partitions : null,
+    openMax: isBatched ? openMax.batches : openMax.deletes,
+    async send(items) {
+      const [first] = items;
+      if (first !== undefined && items.length === 1) await db.del(first.key, options);
+      else
+        await db.batch(
+          items.map(({ key }) => ({ del: key })),
+          ofBatch,
+        );
+      deleted += items.length;
+    },
+  });
   try {
-    for await (const { key } of scanUserEntries(db, { ...options, prefix })) {
-      expectDeletable(key);
-      if (found.push(key) === deletesMax) await deleteFound();
+    for await (const page of pagesOf(scanUserEntries(db, { ...options, prefix }))) {
+      for (const { key } of page) {
+        expectDeletable(key);
+        await batches.add({ key }, Buffer.byteLength(key));
+      }
+      progress.begin(`deleting the keys: ${deleted}`);
     }
-    await deleteFound();
+    await batches.flush();
     return deleted;
   } catch (cause) {
+    await batches.stop(cause);
     if (!(cause instanceof DsysError) || deleted === 0) throw cause;
     const message = `${cause.message}; keys deleted before that: ${deleted}`;
     throw cause.with({ message, details: { ...cause.details, deleted } });
@@ -41,8 +70,11 @@ export async function deleteKeys(
 }
 
 /** Also deletes what the Redis gateway has stored for itself. */
-export async function deleteAllKeys(db: Pick<Db, 'scan' | 'del' | 'transaction'>): Promise<number> {
-  const count = await deleteKeys(db);
+export async function deleteAllKeys(
+  db: Deleter & Pick<Db, 'transaction'>,
+  deleting?: Deleting,
+): Promise<number> {
+  const count = await deleteKeys(db, {}, deleting);
   await deleteUnusedParts(db);
   return count;
 }

@@ -25,20 +25,40 @@ export class EntrySpool {
     await using file = await open(this.path);
     for (const size of this.#sizes) {
       const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(size));
-      yield deserialize(buffer.subarray(0, bytesRead));
+      yield toEntries(deserialize(buffer.subarray(0, bytesRead)));
     }
   }
 
   async *#serialize(pages: Pages<MovedEntry>): AsyncGenerator<Buffer> {
     for await (const page of pages) {
-      const bytes = serialize(page.map(withoutText));
+      const bytes = serialize(toColumns(page));
       this.#sizes.push(bytes.length);
       yield bytes;
     }
   }
 }
 
-/** The entries of a cluster also have their version, and their value once more as text. */
-function withoutText({ key, value, line, expiresAt, siblings }: MovedEntry): MovedEntry {
-  return { key, value, line, ...(expiresAt && { expiresAt }), ...(siblings && { siblings }) };
+/** V8 serializes a few long arrays several times faster than many objects and buffers. */
+function toColumns(page: readonly MovedEntry[]) {
+  return {
+    keys: page.map(({ key }) => key),
+    lines: page.map(({ line }) => line),
+    lengths: page.map(({ value }) => value.length),
+    values: Buffer.concat(page.map(({ value }) => value)),
+    rest: page.map(({ expiresAt, siblings }) =>
+      expiresAt || siblings
+        ? { ...(expiresAt && { expiresAt }), ...(siblings && { siblings }) }
+        : null,
+    ),
+  };
+}
+
+function toEntries(columns: ReturnType<typeof toColumns>): MovedEntry[] {
+  const { keys, lines, lengths, values, rest } = columns;
+  let end = 0;
+  return keys.map((key, at) => {
+    const start = end;
+    end += lengths[at] ?? 0;
+    return { key, value: values.subarray(start, end), line: lines[at], ...rest[at] };
+  });
 }

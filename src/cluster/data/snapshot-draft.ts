@@ -5,6 +5,7 @@ import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import type { Pages } from '../../foundation/pages.ts';
 import { LineFile } from '../processes/line-file.ts';
+import type { WaitProgress } from '../wait-until.ts';
 import { checkEntry, type StoreRules } from './entry.ts';
 import { formatEntry } from './entry-lines.ts';
 import { FileDraft } from './file-draft.ts';
@@ -17,18 +18,24 @@ export class SnapshotDraft extends FileDraft {
   readonly #entries = join(this.directory.path, 'entries');
 
   /** Replaces any earlier entries. `rules` are those of the cluster that a restore would create. */
-  async writeEntries(pages: Pages<ExportedEntry>, rules: StoreRules): Promise<void> {
+  async writeEntries(
+    pages: Pages<ExportedEntry>,
+    rules: StoreRules,
+    progress: WaitProgress,
+  ): Promise<void> {
     this.keys = 0;
     this.remarks = new Remarks();
     const file = new LineFile(this.#entries);
     try {
-      for await (const page of pages)
+      for await (const page of pages) {
         for (const entry of page) {
           checkEntry(entry, rules);
           if (!this.remarks.admit(entry, rules)) continue;
           file.write(formatEntry(entry));
           if (isUserKey(entry.key)) this.keys += 1;
         }
+        progress.begin(`reading the keys: ${this.keys}`);
+      }
     } finally {
       file.close();
     }

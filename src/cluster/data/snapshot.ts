@@ -11,6 +11,7 @@ import type { Pages } from '../../foundation/pages.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { Cluster } from '../cluster.ts';
 import { adviceWithoutFlags, withDiagnosis } from '../faults/cluster-facts.ts';
+import { noProgress, type WaitProgress } from '../wait-until.ts';
 import { onMachineTime, rulesOfSettings } from './entry.ts';
 import { asWriteError } from './file-draft.ts';
 import type { Loss } from './formats.ts';
@@ -37,21 +38,23 @@ interface Saved extends ClusterReading {
 interface Saving {
   readonly from?: string | undefined;
   readonly allow?: readonly Loss[] | undefined;
+  readonly progress?: WaitProgress;
 }
 
 /** Saves a snapshot. With `from`, the keys are read from the disks of these nodes (rescue.ts). */
 export async function saveSnapshot(
   cluster: Cluster,
   name: string,
-  { from, allow }: Saving = {},
+  saving: Saving = {},
 ): Promise<Saved> {
+  const { from } = saving;
   const path = pathOf(name);
   const survivors = from === undefined ? null : selectSurvivors(cluster, from, name);
   if (existsSync(path)) throw exists(name, from);
   if (!isPath(name)) mkdirSync(snapshotDirectory(), { recursive: true, mode: 0o700 });
   else if (name.endsWith('/') || !existsSync(`${dirname(path)}/`))
     throw argumentError(`cannot write ${path}`, 'name a file in a directory that exists');
-  const written = await writeSnapshot(cluster, path, survivors, allow).catch((cause: unknown) => {
+  const written = await writeSnapshot(cluster, path, survivors, saving).catch((cause: unknown) => {
     throw notSaved(cluster, path, cause);
   });
   return { snapshot: await describe(name), ...written };
@@ -61,12 +64,12 @@ async function writeSnapshot(
   cluster: Cluster,
   path: string,
   from: readonly string[] | null,
-  allow: Saving['allow'],
+  { allow, progress = noProgress }: Saving,
 ): Promise<Omit<Saved, 'snapshot'>> {
   const draft = new SnapshotDraft(path);
   try {
     const write = (pages: Pages<ExportedEntry>) =>
-      draft.writeEntries(pages, rulesOfSettings(settingsOf(cluster)));
+      draft.writeEntries(pages, rulesOfSettings(settingsOf(cluster)), progress);
     const scratch = draft.directory.path;
     const rescue =
       from === null

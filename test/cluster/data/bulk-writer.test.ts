@@ -1,7 +1,8 @@
 // Tests the count of a failed copy at moments that real clusters reach only by chance (moves.ts).
 
 import { expect, test } from 'vitest';
-import { batchKeysMax, writeEntries } from '../../../src/cluster/data/bulk-writer.ts';
+import { writeEntries } from '../../../src/cluster/data/bulk-writer.ts';
+import { batchKeysMax } from '../../../src/cluster/data/partition-batches.ts';
 import { Remarks } from '../../../src/cluster/data/remarks.ts';
 import { noProgress, yieldToEventLoop } from '../../../src/cluster/wait-until.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';

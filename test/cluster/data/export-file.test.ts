@@ -30,7 +30,7 @@ const entry = (key: string, value: string | Buffer) => ({ key, value: Buffer.fro
 async function write(entries: Iterable<MovedEntry>, path: string, options = {}) {
   const { format, dryRun } = { format: undefined, dryRun: false, ...options };
   const pieces: Buffer[] = [];
-  const print = async (piece) => void pieces.push(Buffer.from(piece));
+  const print = async (piece: string | Uint8Array) => void pieces.push(Buffer.from(piece));
   const draft = new ExportDraft(expectExportFile(path, format), { dryRun, progress, print });
   try {
     // The reading of a cluster can start over.
@@ -156,5 +156,5 @@ test('concurrent values must begin with the value, or one of them would be dropp
     await expect(load({ value: 'Ann', siblings })).rejects.toThrow('must begin with the value');
   // Earlier versions of `dsys get --json` printed no `siblingEncodings`.
   const [old] = await load({ value: '/w==', encoding: 'base64', siblings: ['/w==', 'b'] });
-  expect(old.siblings).toMatchObject([{ value: Buffer.of(255) }, { value: Buffer.from('b') }]);
+  expect(old?.siblings).toMatchObject([{ value: Buffer.of(255) }, { value: Buffer.from('b') }]);
 });

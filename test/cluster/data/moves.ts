@@ -191,7 +191,7 @@ async function checkCopy(move: Move, from: string, source: Contents, db: Db): Pr
       allow: ['siblings'],
       confirm: async () => undefined,
       stdin: expect.unreachable,
-      print: expect.unreachable,
+      print: () => expect.unreachable(),
     });
   };
   const dry = await copy(new AbortController().signal, true).catch((error: DsysError) => error);

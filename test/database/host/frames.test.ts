@@ -13,6 +13,7 @@ import {
   term,
 } from '../../../src/core/model/ids.ts';
 import { packMessages, packReplies } from '../../../src/database/host/frames.ts';
+import { version } from '../client/responses.ts';
 
 const node2 = nodeId('node2');
 const node3 = nodeId('node3');
@@ -111,9 +112,16 @@ describe('frames', () => {
       id: 1,
       result: { kind: 'read', value: null, version: null, via: node2 },
     } as const;
-    const page = (bytes) => ({ entries: [{ key: 'k', value: new Uint8Array(bytes) }], next: null });
-    const narrow = { id: 2, result: { kind: 'scanned', ...page(1) } };
-    const wide = { id: 3, result: { kind: 'scanned', ...page(1), others: [page(1 << 20)] } };
+    const page = (bytes: number) => ({
+      group: groupId(1),
+      entries: [{ key: 'k', value: new Uint8Array(bytes), version: version(1) }],
+      next: null,
+    });
+    const narrow = { id: 2, result: { kind: 'scanned', ...page(1) } } as const;
+    const wide = {
+      id: 3,
+      result: { kind: 'scanned', ...page(1), others: [page(1 << 20)] },
+    } as const;
     const replies = [small, narrow, wide, small].map((reply) => ({ connection, reply }));
     expect(packReplies(replies).map((batch) => batch.replies.length)).toEqual([3, 1]);
   });

@@ -34,11 +34,14 @@ interface MergeOptions {
 
 /** The first pages are small, because the scan cannot yield an entry until every partition has sent one. */
 const firstPageEntriesMax = 128;
+/** The later pages of all partitions together. More would take memory, and keep a node from other clients. */
+const roundEntries = 16_000;
 
 export async function* mergePartitions(options: MergeOptions): AsyncGenerator<ScanEntry[]> {
-  const { limit, pageEntriesMax } = options;
   const cursors = await openCursors(options);
-  let left = limit;
+  const share = Math.ceil(roundEntries / cursors.length);
+  const pageEntriesMax = Math.min(options.pageEntriesMax, share);
+  let left = options.limit;
   const refill = () =>
     cursors.filter(({ isLow }) => isLow).map((each) => each.fetch(Math.min(pageEntriesMax, left)));
   for (let round = 0; ; round++) {

@@ -1,26 +1,36 @@
 // A scan or a watch of a prefix sends one request to each leading node, however many partitions it leads.
 
 import { afterEach, expect, it, vi } from 'vitest';
+import { tick } from '../../../../src/core/model/ids.ts';
+import type { Changes, Db, ScanOptions } from '../../../../src/database/client/api.ts';
 import { Requests } from '../../../../src/database/client/dispatch/requests.ts';
+import { node1, node2, node3 } from '../../../simulation/cluster/plans.ts';
 import { inCluster } from '../simulated.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
 const keys = [...'abcdefghijklmnopqrstuvwx'];
-const spread = { partitions: 12, leaders: 'spread', ticks: 3000 };
-const lost = { kind: 'drop', message: 'confirmed', to: [], oneWay: true, at: 100, for: 2000 };
+const spread = { partitions: 12, leaders: 'spread', ticks: 3000 } as const;
+const lost = {
+  kind: 'drop',
+  message: 'confirmed',
+  to: [],
+  oneWay: true,
+  at: tick(100),
+  for: 2000,
+} as const;
 
 /** Returns a function that lists the requests of this kind since its last call. */
-function spyOn(kind) {
+function spyOn(kind: string) {
   const run = vi.spyOn(Requests.prototype, 'run');
   return () => run.mock.calls.splice(0).flatMap(([each]) => (each.kind === kind ? [each] : []));
 }
 
-const scan = (db, options?) => Array.fromAsync(db.scan(options), ({ key }) => key);
-const putAll = (db, value) =>
+const scan = (db: Db, options?: ScanOptions) => Array.fromAsync(db.scan(options), ({ key }) => key);
+const putAll = (db: Db, value: string) =>
   Promise.all(keys.map((key) => db.put(key, value, { timeoutMs: 10_000 })));
 
-async function take(watch, count) {
+async function take(watch: Changes, count: number) {
   const seen = [];
   while (seen.length < count) seen.push((await watch.next()).value);
   return seen.map(({ key, text }) => `${key}=${text}`).sort();
@@ -46,14 +56,14 @@ it('a scan asks a partition on its own if its leadership was not confirmed', () 
       expect(await scan(db)).toEqual(keys);
       expect(sent()).toHaveLength(12);
     },
-    { ...spread, faults: ['node1', 'node2', 'node3'].map((node) => ({ ...lost, from: [node] })) },
+    { ...spread, faults: [node1, node2, node3].map((node) => ({ ...lost, from: [node] })) },
   ));
 
 it('a watch has one open request for each leader, also after a failover and with a cursor', () =>
   inCluster(
     async (db, { sleep, now }) => {
       const sent = spyOn('watch');
-      const expectShared = async (nodes) => {
+      const expectShared = async (nodes: number) => {
         await sleep(4000);
         sent();
         // An idle request ends after 1.5 seconds.
@@ -73,14 +83,14 @@ it('a watch has one open request for each leader, also after a failover and with
       await putAll(db, '2');
       expect(await take(watch, keys.length)).toEqual(keys.map((key) => `${key}=2`));
       await expectShared(2);
-      await watch.return();
+      await watch.return?.();
       await putAll(db, '3');
       const resumed = db.watch({ prefix: '', from: watch.cursor });
       expect(await take(resumed, keys.length)).toEqual(keys.map((key) => `${key}=3`));
       await expectShared(2);
-      await resumed.return();
+      await resumed.return?.();
     },
-    { ...spread, faults: [{ kind: 'kill', node: 'node1', at: 1200, for: 1700 }] },
+    { ...spread, faults: [{ kind: 'kill', node: node1, at: tick(1200), for: 1700 }] },
   ));
 
 it('a change in any partition reaches an idle watch at once', () =>
@@ -94,5 +104,5 @@ it('a change in any partition reaches an idle watch at once', () =>
       expect(await take(watch, 1)).toEqual([`${key}=v`]);
       expect(now() - writtenAt).toBeLessThan(100);
     }
-    await watch.return();
+    await watch.return?.();
   }, spread));

@@ -2,13 +2,13 @@
 
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { groupId } from '../../../../src/core/model/ids.ts';
 import type { ScanEntry } from '../../../../src/core/model/operation.ts';
 import {
   mergePartitions,
   type Page,
   type PageQuery,
 } from '../../../../src/database/client/operations/merged-scan.ts';
-import { scanOf } from '../../../../src/database/client/scan-pages.ts';
 import { hashText } from '../../../../src/foundation/wire/key-hash.ts';
 import { version } from '../responses.ts';
 
@@ -34,13 +34,20 @@ function pager(keys: readonly string[], partitions: number, pageMax: number) {
   return { fetchPage, pages: () => pages, fetched: () => fetched };
 }
 
-function merge({ partitions: count, ...options }) {
-  const partitions = Array.from({ length: count }, (_, at) => [at + 1]);
-  const defaults = { after: null, limit: Number.POSITIVE_INFINITY, pageEntriesMax: 1000 };
-  return scanOf(mergePartitions({ ...defaults, partitions, nextTurn: async () => {}, ...options }));
+interface Merged {
+  partitions: number;
+  limit?: number;
+  fetchPage(query: PageQuery): Promise<Page>;
 }
 
-const keysOf = (entries) => Array.fromAsync(entries, ({ key }) => key);
+async function* merge({ partitions: count, ...options }: Merged) {
+  const partitions = Array.from({ length: count }, (_, at) => [groupId(at + 1)]);
+  const defaults = { after: null, limit: Number.POSITIVE_INFINITY, pageEntriesMax: 1000 };
+  const pages = mergePartitions({ ...defaults, partitions, nextTurn: async () => {}, ...options });
+  for await (const page of pages) yield* page;
+}
+
+const keysOf = (entries: AsyncIterable<ScanEntry>) => Array.fromAsync(entries, ({ key }) => key);
 
 test('a scan returns every key once, in order, up to the limit', async () => {
   await fc.assert(
@@ -82,7 +89,7 @@ test('a short scan does not fetch its whole limit from every partition', async (
 
 test('a page that fails ahead of its use is requested again, and then its failure counts', async () => {
   const keys = Array.from({ length: 100 }, (_, i) => `key ${i}`);
-  const failingAt = (...numbers) => {
+  const failingAt = (...numbers: number[]) => {
     const { fetchPage, pages } = pager(keys, 1, 10);
     return merge({
       partitions: 1,
@@ -103,6 +110,6 @@ test('a single partition keeps its own order, and a page may be empty', async ()
     { entries: [], next: '😁' },
     { entries: [entry('😂')], next: null },
   ];
-  const scan = merge({ partitions: 1, fetchPage: async () => pages.shift() });
+  const scan = merge({ partitions: 1, fetchPage: async () => pages.shift() as Page });
   expect(await keysOf(scan)).toEqual(['\uFFFD', '😀', '😂']);
 });
