@@ -6,7 +6,7 @@ import type { Pages } from '../../foundation/pages.ts';
 import { type MovedEntry, nameOf } from './entry.ts';
 import { badLine } from './entry-lines.ts';
 
-/** One in a hundred files of a million keys has a false suspect. Of ten million keys, one in 1,500 is one. */
+/** With a million different keys, one file in a hundred needs the second reading. */
 const filterBits = 2 ** 27;
 const hashesPerKey = 5;
 const suspectsMax = 100_000;

@@ -378,8 +378,9 @@ export interface Db extends AsyncDisposable {
   /** Adds to an integer. A key without a value counts as 0. */
   incr(key: string, delta?: number, options?: IncrementOptions): Promise<IncrementResult>;
   /**
-   * All partitions, in key order. Pages are read at different times, and the timeout applies to each. At
-   * `one`, every partition needs one reachable replica, and the default timeout is 10 seconds.
+   * All partitions, in key order. Pages are read at different times, some ahead of the caller, and the
+   * timeout applies to each request. At `one`, every partition needs one reachable replica, and the default
+   * timeout is 10 seconds.
    */
   scan(options?: ScanOptions): AsyncIterable<Entry>;
   /**

@@ -4,11 +4,13 @@
 //   one request per leading node ─► pages ─► queue ─► the caller
 //                                            └─ full: the partitions wait
 //
-// A partition that such a request does not serve is asked on its own, with all retries. As soon as it has a
+// A partition that such a request does not serve is asked on its own, with all retries. After a small
 // response, it shares the request for its leader again.
 
 import { type GroupId, type LogIndex, logIndex, type NodeId } from '../../../core/model/ids.ts';
+import { limits } from '../../../core/model/limits.ts';
 import type { GroupChangeList, WatchOperation } from '../../../core/model/operation.ts';
+import { wireBytes } from '../../../core/model/transaction.ts';
 import { DsysError, ignoreFailure } from '../../../foundation/errors.ts';
 import { hashText } from '../../../foundation/wire/key-hash.ts';
 import type { Change, Changes, WatchOptions } from '../api.ts';
@@ -55,6 +57,8 @@ export class Watch implements Changes {
   readonly #starts = new Map<GroupId, WatchPosition>();
   /** The partitions in the open request for each leader. */
   readonly #shared = new Map<NodeId | null, readonly GroupId[]>();
+  /** The partitions that were asked alone, and will be added to these requests. */
+  readonly #returning: GroupId[] = [];
   /** False with a single partition, and with nodes that serve only one in each request. */
   #isSharing = false;
   readonly #queue: Item[] = [];
@@ -166,15 +170,24 @@ export class Watch implements Changes {
     const { pages, unserved } = await this.#askTogether(groups, afters);
     if (this.#shared.get(leader) !== groups || this.#abort.signal.aborted) return;
     this.#shared.delete(leader);
-    await this.#enqueue(pages);
+    const room = this.#enqueue(pages);
+    // These do not wait for room, because they are behind, and the node keeps only its latest changes.
     for (const group of unserved) this.#followAlone(group).catch((error) => this.#fail(error));
+    await room;
     this.#follow(groups.filter((group) => !unserved.includes(group)));
   }
 
   async #followAlone(group: GroupId): Promise<void> {
-    const { upTo, changes } = await this.#ask(group, this.#reportedOf(group));
-    await this.#enqueue([{ group, upTo, changes }]);
-    this.#follow([group]);
+    // A partition with more changes than its share of a response would only be left out again.
+    const shareBytes = limits.scanBytesMax / this.#starts.size;
+    for (let isAlone = true; isAlone && !this.#abort.signal.aborted;) {
+      const { upTo, changes } = await this.#ask(group, this.#reportedOf(group));
+      await this.#enqueue([{ group, upTo, changes }]);
+      isAlone = !this.#isSharing || wireBytes(changes) > shareBytes;
+    }
+    // Many return in the same turn, and each on its own would replace the leader's request.
+    if (this.#returning.push(group) === 1)
+      this.#requests.platform.nextTurn(() => this.#follow(this.#returning.splice(0)));
   }
 
   #reportedOf(group: GroupId): LogIndex {
