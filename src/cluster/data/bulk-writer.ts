@@ -23,7 +23,8 @@ import { PartitionBatches } from './partition-batches.ts';
 import type { Remarks } from './remarks.ts';
 import { isUserKey, writeInOrder } from './user-entries.ts';
 
-const batchesMax = 64;
+/** Limits the memory of the values that are being sent. */
+const singlesMax = 64;
 /** A generous timeout, because the nodes may be busy for a while. */
 export const timeoutMs = 30_000;
 
@@ -107,7 +108,7 @@ class Writer {
     this.#writing = writing;
     this.batches = new PartitionBatches({
       partitions: can(to.kind, 'transactions') ? to.partitions : null,
-      openMax: batchesMax,
+      singlesMax,
       send: (entries) => sendOrSplit(entries, (part) => this.#send(part)),
     });
   }

@@ -9,8 +9,8 @@ import { noProgress, type WaitProgress } from '../wait-until.ts';
 import { PartitionBatches } from './partition-batches.ts';
 import { deleteUnusedParts, expectDeletable, scanUserEntries } from './user-entries.ts';
 
-/** Concurrent requests: far fewer than a node accepts, but enough to share disk writes. */
-const openMax = { deletes: 500, batches: 32 };
+/** Concurrent deletes: far fewer than a node accepts, but enough to share disk writes. */
+const singlesMax = 500;
 /** A generous timeout, because the nodes may be busy for a while. */
 const timeoutMs = 30_000;
 
@@ -39,7 +39,7 @@ export async function deleteKeys(
   let deleted = 0;
   const batches = new PartitionBatches({
     partitions: isBatched ? cluster.file.settings.partitions : null,
-    openMax: isBatched ? openMax.batches : openMax.deletes,
+    singlesMax,
     async send(items) {
       const [first] = items;
       if (first !== undefined && items.length === 1) await db.del(first.key, options);

@@ -7,12 +7,14 @@ import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 export const batchKeysMax = 100;
 /** Limits the memory of the batches that are being filled or sent. A larger item is sent on its own. */
 const batchBytesMax = 128 << 10;
+/** More would keep other clients waiting, and displace changes before the watchers have asked for them. */
+const batchesMax = 16;
 
 interface Options<Item> {
   /** Null if each item must be sent on its own. */
   readonly partitions: number | null;
-  /** The number of requests at a time. */
-  readonly openMax: number;
+  /** The number of requests at a time, if each item is sent on its own. */
+  readonly singlesMax: number;
   send(items: readonly Item[]): Promise<void>;
 }
 
@@ -46,7 +48,8 @@ export class PartitionBatches<Item extends { readonly key: string }> {
 
   /** Sends these items as one batch, as soon as there is room. */
   async start(items: readonly Item[]): Promise<void> {
-    if (this.#open.size >= this.#options.openMax)
+    const { partitions, singlesMax } = this.#options;
+    if (this.#open.size >= (partitions === null ? singlesMax : batchesMax))
       await new Promise<void>((resolve) => {
         this.#onRoom = resolve;
       });

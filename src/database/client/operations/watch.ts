@@ -4,13 +4,11 @@
 //   one request per leading node ─► pages ─► queue ─► the caller
 //                                            └─ full: the partitions wait
 //
-// A partition that such a request does not serve is asked on its own, with all retries. After a small
-// response, it shares the request for its leader again.
+// A partition that such a request does not serve is asked on its own, with all retries. Once it is no
+// longer busy, it shares the request for its leader again.
 
 import { type GroupId, type LogIndex, logIndex, type NodeId } from '../../../core/model/ids.ts';
-import { limits } from '../../../core/model/limits.ts';
 import type { GroupChangeList, WatchOperation } from '../../../core/model/operation.ts';
-import { wireBytes } from '../../../core/model/transaction.ts';
 import { DsysError, ignoreFailure } from '../../../foundation/errors.ts';
 import { hashText } from '../../../foundation/wire/key-hash.ts';
 import type { Change, Changes, WatchOptions } from '../api.ts';
@@ -170,20 +168,20 @@ export class Watch implements Changes {
     const { pages, unserved } = await this.#askTogether(groups, afters);
     if (this.#shared.get(leader) !== groups || this.#abort.signal.aborted) return;
     this.#shared.delete(leader);
-    const room = this.#enqueue(pages);
-    // These do not wait for room, because they are behind, and the node keeps only its latest changes.
-    for (const group of unserved) this.#followAlone(group).catch((error) => this.#fail(error));
-    await room;
-    this.#follow(groups.filter((group) => !unserved.includes(group)));
+    // In a bulk write, one response cannot hold all changes, and the node may drop them before it is asked
+    // again. With more changes than partitions, a request for each costs less than the changes do.
+    const isBulk = pages.reduce((sum, { changes }) => sum + changes.length, 0) > this.#starts.size;
+    const alone = isBulk ? groups : unserved;
+    await this.#enqueue(pages);
+    for (const group of alone) this.#followAlone(group).catch((error) => this.#fail(error));
+    this.#follow(groups.filter((group) => !alone.includes(group)));
   }
 
   async #followAlone(group: GroupId): Promise<void> {
-    // A partition with more changes than its share of a response would only be left out again.
-    const shareBytes = limits.scanBytesMax / this.#starts.size;
     for (let isAlone = true; isAlone && !this.#abort.signal.aborted;) {
       const { upTo, changes } = await this.#ask(group, this.#reportedOf(group));
       await this.#enqueue([{ group, upTo, changes }]);
-      isAlone = !this.#isSharing || wireBytes(changes) > shareBytes;
+      isAlone = !this.#isSharing || changes.length > 1;
     }
     // Many return in the same turn, and each on its own would replace the leader's request.
     if (this.#returning.push(group) === 1)
