@@ -223,3 +223,18 @@ test('--encoding loads UTF-16 without a byte order mark', async () => {
   await dsys(`copy ${path} lab --yes --encoding utf-16le`);
   expect(await dsys('get unmarked --name lab --timeout 2m')).toBe('Zoë');
 });
+
+test('an error names TMPDIR if that is unusable, and stdin instead of its temporary file', async () => {
+  const file = saveFile({ key: 'k', text: 'v' });
+  const env = { TMPDIR: join(lab.home, 'missing') };
+  for (const words of [
+    [file, 'lab'],
+    ['lab', '-'],
+  ]) {
+    const { stderr } = await lab.run(['copy', ...words], { env });
+    expect(stderr).toContain('set TMPDIR to another directory');
+  }
+  const input = Buffer.from('key,value\nk,\xE4\n', 'latin1');
+  const { stderr } = await lab.run(['copy', '-', 'lab'], { input });
+  expect(stderr).toMatch(/ stdin is not UTF-8 text/);
+});

@@ -29,7 +29,7 @@ import { type CheckedDestination, type Counts, checkEntries } from './check-entr
 import { type MovedEntry, rulesOfCluster } from './entry.ts';
 import { EntrySpool } from './entry-spool.ts';
 import { ExportDraft, type Exporting, expectExportFile } from './export-file.ts';
-import { asWriteError } from './file-draft.ts';
+import { asWriteError, inTmpdir } from './file-draft.ts';
 import type { FileOptions, Loss } from './formats.ts';
 import { type DataWarning, Remarks, refuseLosses } from './remarks.ts';
 import { expectSnapshot, isPath, isSnapshot } from './snapshot.ts';
@@ -77,10 +77,10 @@ type Side = 'from' | 'to';
 export async function copyKeys(from: string, to: string, options: CopyOptions): Promise<Copied> {
   const isExport = to === '-' || (isPath(to) && !to.includes('://'));
   const copy = async (origin: Origin): Promise<Copied> => {
-    expectUsedFlags(origin, isExport, options);
-    const sink = isExport ? fileSink(to, options) : await clusterSink(origin, to, options);
+    const name = from === '-' ? 'stdin' : from;
+    expectUsedFlags(origin, isExport, { ...options, name });
+    const sink = await (isExport ? fileSink(to, options) : clusterSink(origin, to, options));
     try {
-      const name = from === '-' ? 'stdin' : from;
       options.progress.begin(`reading ${name}`);
       const { kind, consistent, warnings } = await readSource(origin, { ...options, name }, sink);
       refuseLosses(warnings, options.allow);
@@ -134,20 +134,14 @@ async function withStdinFile(
   { stdin }: CopyOptions,
   work: (path: string) => Promise<Copied>,
 ): Promise<Copied> {
-  const directory = new TemporaryDirectory(join(tmpdir(), 'dsys-copy-'));
+  const directory = await inTmpdir(() => new TemporaryDirectory(join(tmpdir(), 'dsys-copy-')));
   const path = join(directory.path, 'stdin');
   try {
-    await inTemporaryFile(path, writeFile(path, stdin()));
+    await inTmpdir(() => writeFile(path, stdin()));
     return await work(path);
   } finally {
     await directory.remove();
   }
-}
-
-function inTemporaryFile(path: string, writing: Promise<void>): Promise<void> {
-  return writing.catch((cause: unknown) => {
-    throw asWriteError(path, cause, 'set TMPDIR to another directory');
-  });
 }
 
 /** At most one side is a file other than a snapshot, so it is clear which side the flags describe. */
@@ -192,7 +186,7 @@ function holdsSnapshot(path: string): boolean {
   }
 }
 
-function fileSink(path: string, options: CopyOptions): Sink {
+async function fileSink(path: string, options: CopyOptions): Promise<Sink> {
   const file = expectExportFile(path, options.format);
   // With its arguments in the wrong order, the command would otherwise destroy a backup.
   if (holdsSnapshot(path))
@@ -201,12 +195,11 @@ function fileSink(path: string, options: CopyOptions): Sink {
       message: `${path} is a snapshot, which an export does not replace`,
       hint: 'name another file; to load the snapshot, put it before the cluster',
     });
-  const draft = new ExportDraft(file, options);
-  const { directory } = draft;
+  const run: typeof inTmpdir = path === '-' || options.dryRun ? inTmpdir : async (work) => work();
+  const draft = await run(() => new ExportDraft(file, options));
   return {
-    directory,
-    save: (pages) =>
-      path === '-' ? inTemporaryFile(directory.path, draft.write(pages)) : draft.write(pages),
+    directory: draft.directory,
+    save: (pages) => run(() => draft.write(pages)),
     async finish() {
       const { result } = draft;
       const replaces = path !== '-' && existsSync(path) && statSync(path).size > 0;
@@ -230,10 +223,10 @@ async function clusterSink(origin: Origin, name: string, options: CopyOptions): 
       `${to.paths.name} cannot be copied to itself`,
       advice`name two clusters; ${dsys`ls`} lists them`,
     );
-  const spool = new EntrySpool();
+  const spool = await inTmpdir(() => new EntrySpool());
   return {
     directory: spool.directory,
-    save: (pages) => inTemporaryFile(spool.path, spool.write(pages)),
+    save: (pages) => inTmpdir(() => spool.write(pages)),
     finish: () => copyEntries(spool, to, options),
   };
 }

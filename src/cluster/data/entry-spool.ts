@@ -11,18 +11,18 @@ import type { MovedEntry } from './entry.ts';
 
 export class EntrySpool {
   readonly directory = new TemporaryDirectory(join(tmpdir(), 'dsys-copy-'));
-  readonly path = join(this.directory.path, 'keys');
+  readonly #path = join(this.directory.path, 'keys');
   /** The size of each page in the file. */
   #sizes: number[] = [];
 
   /** Replaces any earlier entries. */
   async write(pages: Pages<MovedEntry>): Promise<void> {
     this.#sizes = [];
-    await writeFile(this.path, this.#serialize(pages));
+    await writeFile(this.#path, this.#serialize(pages));
   }
 
   async *read(): AsyncGenerator<MovedEntry[]> {
-    await using file = await open(this.path);
+    await using file = await open(this.#path);
     for (const size of this.#sizes) {
       const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(size));
       yield toEntries(deserialize(buffer.subarray(0, bytesRead)));

@@ -3,6 +3,7 @@
 
 import { existsSync, realpathSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { isSystemError, noRoomCodes, syncAll } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -25,6 +26,15 @@ export class FileDraft {
     await syncAll([whole]);
     await rename(whole, this.#path);
     await syncAll([dirname(this.#path)]);
+  }
+}
+
+/** Runs work that writes below TMPDIR, and says so if it fails. */
+export async function inTmpdir<Result>(work: () => Result | Promise<Result>): Promise<Result> {
+  try {
+    return await work();
+  } catch (cause) {
+    throw asWriteError(`a temporary file in ${tmpdir()}`, cause, 'set TMPDIR to another directory');
   }
 }
 

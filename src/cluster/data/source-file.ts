@@ -44,14 +44,14 @@ export async function readSourceFile(
 }
 
 /** A snapshot can have any name. */
-export function isSnapshotFile(path: string, { encoding, format }: FileOptions): boolean {
+export function isSnapshotFile(path: string, { encoding, format, name }: FileOptions): boolean {
   try {
     const start = readStart(path, encoding);
     if (/^\{"format":\d+,"cluster":/.test(start)) return true;
     // An editor may have reformatted the header, but a map or a row may have the field "format" too.
     return format !== 'json' && isHeaderLine(start) && /"(savedAt|keys)"/.test(start);
   } catch (cause) {
-    throw inFile(path, cause);
+    throw inFile(name ?? path, cause);
   }
 }
 
@@ -139,12 +139,15 @@ function checkOwnKey({ key, line = 0 }: MovedEntry): void {
 
 function inFile(file: string, cause: unknown): unknown {
   if (!(cause instanceof DsysError)) return cause;
-  // The errors of the decoder already name the file.
-  const namesFile = 'file' in cause.details;
+  // The errors of the decoder begin with the path, which for stdin is that of a temporary file.
+  const { file: path } = cause.details;
   const or =
     'encoding' in cause.details ? ', or name its encoding, such as --encoding windows-1252' : '';
   return cause.with({
-    message: namesFile ? cause.message : `${file}: ${cause.message}`,
+    message:
+      typeof path === 'string'
+        ? cause.message.replace(path, () => file)
+        : `${file}: ${cause.message}`,
     hint: advice`${cause.advice}${or}; nothing was written`,
     details: { ...cause.details, file },
   });

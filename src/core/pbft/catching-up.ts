@@ -116,7 +116,8 @@ export class CatchingUp {
       const batch = digest === null ? undefined : state.batchOf(digest);
       const signed = slot.vote;
       if (signed !== null && digest !== null && !state.isChanging) {
-        if (state.isPrimary && batch) state.send(to, { kind: 'pre-prepare', signed, batch });
+        if (state.isPrimary && batch)
+          state.resend(to, { kind: 'pre-prepare', signed, batch }, batch);
         else state.send(to, { kind: 'prepare', signed });
       }
       if (slot.committed !== null) state.send(to, { kind: 'commit', signed: slot.committed });
@@ -127,7 +128,7 @@ export class CatchingUp {
 
   onAskBatch(from: NodeId, digest: Digest): void {
     const batch = this.#state.batchOf(digest);
-    if (batch !== undefined) this.#state.send(from, { kind: 'batch', batch });
+    if (batch !== undefined) this.#state.resend(from, { kind: 'batch', batch }, batch);
   }
 
   onBatch({ batch }: Extract<PbftMessage, { readonly kind: 'batch' }>): void {

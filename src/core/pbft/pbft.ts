@@ -230,7 +230,7 @@ export class Pbft {
     const to = this.#state.primaryOf(this.#catchingUp.activeView);
     const late = [...waiting.values()].filter(({ ticks }) => ticks > bounds.patienceTicks / 2);
     for (const { request } of late.slice(0, relayedMax))
-      this.#state.send(to, { kind: 'relay', request });
+      this.#state.resend(to, { kind: 'relay', request }, [request]);
   }
 
   #isImpatient(): boolean {

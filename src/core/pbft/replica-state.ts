@@ -3,7 +3,7 @@
 import type { BatchRow, OrderRow, RemovedRow } from '../model/applied-state.ts';
 import { liarsMax, pbftQuorum } from '../model/configuration.ts';
 import { type LogIndex, logIndex, type NodeId, type Term, term } from '../model/ids.ts';
-import type { Request } from '../model/operation.ts';
+import { type Request, requestBytes } from '../model/operation.ts';
 import type {
   Batch,
   Checkpoint,
@@ -25,6 +25,8 @@ import {
   type StateCopy,
 } from './contract.ts';
 import { Proofs, sequenceOf } from './proofs.ts';
+
+const resentBytesPerTick = 16 << 10;
 
 /** A client's request that was not executed yet. */
 interface Waiting {
@@ -75,6 +77,8 @@ export class PbftState {
   #rows = new Map<string, OrderRow>();
   #removed: RemovedRow[] = [];
   #isViewChanged = false;
+  /** The tick from which each node may be sent requests again. */
+  readonly #resendsAt = new Map<NodeId, number>();
   #messages: { to: NodeId; message: PbftMessage }[] = [];
   #committed: CommittedBatch[] = [];
 
@@ -137,6 +141,17 @@ export class PbftState {
 
   send(to: NodeId, message: PbftMessage): void {
     this.#messages.push({ to, message });
+  }
+
+  /**
+   * Sends a message with these requests again, at a limited rate. Large values take long to receive and to
+   * check, so the copies of those that are only slow would crowd out the votes.
+   */
+  resend(to: NodeId, message: PbftMessage, requests: readonly Request[]): void {
+    if (this.now < (this.#resendsAt.get(to) ?? 0)) return;
+    const bytes = requests.reduce((sum, request) => sum + requestBytes(request), 0);
+    this.#resendsAt.set(to, this.now + Math.floor(bytes / resentBytesPerTick));
+    this.send(to, message);
   }
 
   broadcast(message: PbftMessage): void {

@@ -64,6 +64,14 @@ export function request(key: string, id = 1) {
   return sealRequest(unsealed, { clusterId: cluster, key: client });
 }
 
+/** A write of this size. */
+export function largeRequest(key: string, bytes: number) {
+  const value = new Uint8Array(bytes);
+  const operation = { kind: 'put', key, value, ifVersion: null, context: null } as const;
+  const unsealed = { id: 1, operation, timeoutMs: 1000, session: null, forward: false };
+  return sealRequest({ ...unsealed, consistency: 'quorum' }, { clusterId: cluster, key: client });
+}
+
 export class PbftCluster {
   readonly members = new Map<string, Member>();
   /** What arrives instead of a message; null: it gets lost. */

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import type { Batch } from '../../../src/core/model/statement.ts';
 import type { PbftMessage } from '../../../src/core/pbft/contract.ts';
-import { PbftCluster, request } from './cluster.ts';
+import { largeRequest, PbftCluster, request } from './cluster.ts';
 
 const first = [request('first')];
 const second = [request('second')];
@@ -37,6 +37,23 @@ test('A request is executed once, although it arrives several times', () => {
   cluster.run();
   cluster.inject('b', 'a', { kind: 'relay', request: signed });
   cluster.tick(50);
+  expect(cluster.applied).toEqual(Array(4).fill(['x']));
+});
+
+test('A large request is sent again only rarely while the votes are late, and is executed in the end', () => {
+  const cluster = new PbftCluster({ bounds: { patienceTicks: 100 } });
+  cluster.change = ({ message }) => (message.kind === 'prepare' ? null : message);
+  const large = largeRequest('x', 1 << 20);
+  for (const name of 'abcd') cluster.member(name).pbft.propose(large);
+  cluster.tick(90);
+  const count = (kind: string, from: string, to: string) =>
+    cluster.sent.filter(
+      (each) => each.message.kind === kind && each.from === from && each.to === to,
+    ).length;
+  expect(count('pre-prepare', 'a', 'b')).toBe(3);
+  expect(count('relay', 'b', 'a')).toBe(1);
+  cluster.change = ({ message }) => message;
+  cluster.tick(30);
   expect(cluster.applied).toEqual(Array(4).fill(['x']));
 });
 

@@ -131,7 +131,7 @@ describe('an idle leader that is cut off from one follower', () => {
       async (db, { open, sleep }) => {
         const watch = open().watch({ prefix: '' });
         await watch.ready;
-        await sleep(5000);
+        await sleep(9000);
         const keys = Array.from({ length: 60 }, (_, at) => `k${at}`);
         for (const key of keys) await db.put(key, 'x', { via: 'node2' });
         const all = Promise.all(keys.map(() => watch.next()));

@@ -41,6 +41,7 @@ it('fails a cluster that works only after it is healed', async () => {
 
 it.each([
   ['all disks are slow', { diskMs: 1500 }, {}],
+  ['all disks are slower, with four partitions', { diskMs: 1800 }, { partitions: 4 }],
   [
     'all disks are slow while a node joins',
     { diskMs: 1000, changeAfter: 'join' as const },
