@@ -226,15 +226,10 @@ test('--encoding loads UTF-16 without a byte order mark', async () => {
 
 test('an error names TMPDIR if that is unusable, and stdin instead of its temporary file', async () => {
   const file = saveFile({ key: 'k', text: 'v' });
-  const env = { TMPDIR: join(lab.home, 'missing') };
-  for (const words of [
-    [file, 'lab'],
-    ['lab', '-'],
-  ]) {
-    const { stderr } = await lab.run(['copy', ...words], { env });
+  for (const words of [`${file} lab`, 'lab -']) {
+    const { stderr } = await lab.shell(`TMPDIR=${join(lab.home, 'missing')} dsys copy ${words}`);
     expect(stderr).toContain('set TMPDIR to another directory');
   }
-  const input = Buffer.from('key,value\nk,\xE4\n', 'latin1');
-  const { stderr } = await lab.run(['copy', '-', 'lab'], { input });
+  const { stderr } = await lab.shell("printf 'key,value\\nk,\\344\\n' | dsys copy - lab");
   expect(stderr).toMatch(/ stdin is not UTF-8 text/);
 });
