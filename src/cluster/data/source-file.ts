@@ -2,7 +2,7 @@
 // prefix selects.
 
 import { advice, argumentError, DsysError } from '../../foundation/errors.ts';
-import { plainPieces, textPieces, wholeLines } from '../../foundation/input/text-file.ts';
+import { notText, plainPieces, textPieces, wholeLines } from '../../foundation/input/text-file.ts';
 import type { Pages } from '../../foundation/pages.ts';
 import { type MovedEntry, nameOf } from './entry.ts';
 import { badLine, inPages } from './entry-lines.ts';
@@ -139,15 +139,12 @@ function checkOwnKey({ key, line = 0 }: MovedEntry): void {
 
 function inFile(file: string, cause: unknown): unknown {
   if (!(cause instanceof DsysError)) return cause;
-  // The errors of the decoder begin with the path, which for stdin is that of a temporary file.
-  const { file: path } = cause.details;
-  const or =
-    'encoding' in cause.details ? ', or name its encoding, such as --encoding windows-1252' : '';
+  const { encoding } = cause.details;
+  // The errors of the decoder already name the file, but by its path, which for stdin is a temporary one.
+  const { message } = typeof encoding === 'string' ? notText(file, encoding) : cause;
+  const or = encoding ? ', or name its encoding, such as --encoding windows-1252' : '';
   return cause.with({
-    message:
-      typeof path === 'string'
-        ? cause.message.replace(path, () => file)
-        : `${file}: ${cause.message}`,
+    message: 'file' in cause.details ? message : `${file}: ${message}`,
     hint: advice`${cause.advice}${or}; nothing was written`,
     details: { ...cause.details, file },
   });

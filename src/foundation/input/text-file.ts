@@ -40,7 +40,7 @@ function* decode(chunks: Iterable<Uint8Array>, file: string, named = 'utf-8'): G
   }
 }
 
-function notText(file: string, encoding: string): DsysError {
+export function notText(file: string, encoding: string): DsysError {
   return new DsysError({
     code: 'invalid-argument',
     message: `${file} is not ${encoding.toUpperCase()} text`,
