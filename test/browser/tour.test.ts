@@ -68,7 +68,6 @@ it('writes, kills the leader, reads, restarts, adds and removes a node, and stop
   await see('.result', /leave node1\s*done/);
   await button('Stop all').click();
   await see('.health', 'unavailable: all data; all nodes are down');
-  // The report in which the nodes are first down may have begun before node1 had left.
   const holders = () => page.locator('.holders button').allInnerTexts();
   await expect.poll(holders, { timeout: 60_000 }).toEqual(['node2', 'node3', 'node4']);
 

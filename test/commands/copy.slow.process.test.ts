@@ -26,7 +26,7 @@ test.each([
     const rows = Array.from({ length: lines }, (_, at) => format(keyAt(at)));
     writeFileSync(path, extension === 'json' ? `[${rows.join()}]` : rows.join('\n'));
     for (const sides of [
-      [path, 'lab', '--no-header'],
+      [path, 'lab', ...(extension === 'csv' ? ['--no-header'] : [])],
       ['lab', path, '--yes'],
     ]) {
       const words = [`--max-old-space-size=${heapMiB}`, entry, 'copy', ...sides, '--quiet'];

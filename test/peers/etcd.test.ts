@@ -231,7 +231,7 @@ describe('a server with TLS and passwords', () => {
     const db = await vi.waitFor(() => connect({ url: url + own }), 120_000);
     await db.close();
     const message = await connect({ url }).then(String, (error: Error) => error.message);
-    expect(message).toMatch(/: [\w ]*(bad certificate|certificate required)$/);
+    expect(message).toMatch(/: [\w /]*(bad certificate|certificate required)$/);
   });
 
   test('can be attached, and gets a copy', async () => {

@@ -452,8 +452,9 @@ class Follower {
   /** Applies the event, or returns false if the state already has it, as when two sources report it. */
   #isNews(event: TimelineEvent): boolean {
     if (event.kind === 'condition' && event.condition === 'up') this.#removed.delete(event.node);
-    const isOfRemoved = 'node' in event && this.#removed.has(event.node ?? '');
-    if (isOfRemoved || this.#clusterState.shows(event)) return false;
+    // A report that began before a node had left still lists it as a member.
+    const node = event.kind === 'member' ? event.name : 'node' in event ? event.node : null;
+    if (this.#removed.has(node ?? '') || this.#clusterState.shows(event)) return false;
     if (event.kind === 'condition' && event.condition === 'removed') this.#removed.add(event.node);
     this.#clusterState.apply(event);
     return true;
