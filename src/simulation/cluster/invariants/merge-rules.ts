@@ -214,6 +214,16 @@ export function checkMerges(
   });
 }
 
+/** The merged and the unmerged values of the key on this replica. */
+function countValues(replica: ReplicaView | undefined, key: string): number {
+  if (replica?.machine.kind !== 'data') return 0;
+  const { partition, journal } = replica.machine;
+  const row = partition.peek(key);
+  const unmerged = journal.pending().filter((write) => write.key === key);
+  const all = [...(row === null ? [] : [row]), ...(row?.siblings ?? []), ...unmerged];
+  return all.filter(({ value }) => value !== null).length;
+}
+
 /** Follows the keys that get more concurrent values than they may keep. */
 export class SiblingOverflows implements Invariant {
   /** The values that merges have moved to the conflict log. */
@@ -236,10 +246,14 @@ export class SiblingOverflows implements Invariant {
     });
   }
 
-  onResponse(_machine: MachineView, { request }: ObservedRequest, result: Result): void {
-    if (request.operation.kind !== 'get' || result.kind !== 'read') return;
+  onResponse({ node }: MachineView, { request, group }: ObservedRequest, result: Result): void {
+    if (request.operation.kind !== 'get' || result.kind !== 'read' || group === null) return;
+    if (result.version?.index !== 0) return;
+    const { key } = request.operation;
     const isFull = 1 + (result.siblings?.length ?? 0) === this.#siblingsMax;
-    if (isFull && result.version?.index === 0) this.#cutKeys.add(request.operation.key);
+    // A later unmerged write may replace several values, so that the read is no longer full.
+    if (isFull || countValues(node?.replica(group), key) > this.#siblingsMax)
+      this.#cutKeys.add(key);
   }
 
   mayHaveDisplaced(key: string, value: string): boolean {

@@ -31,9 +31,9 @@ export interface ReplicaView {
         readonly kind: 'data';
         readonly partition: Pick<
           Partition,
-          'read' | 'hasMerged' | 'hash' | 'conflictRows' | 'transactions' | 'changes'
+          'read' | 'peek' | 'hasMerged' | 'hash' | 'conflictRows' | 'transactions' | 'changes'
         >;
-        readonly journal: Pick<Journal, 'pendingCount'>;
+        readonly journal: Pick<Journal, 'pendingCount' | 'pending'>;
       }
     | { readonly kind: 'control'; readonly control: Pick<Control, 'row' | 'locks'> };
 }

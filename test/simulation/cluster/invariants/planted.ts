@@ -122,13 +122,14 @@ export function replica(
     machine: {
       kind: 'data',
       partition: {
+        peek: () => null,
         read: (key) => options.items?.find((item) => item.key === key) ?? null,
         hasMerged: () => options.hasMerged ?? true,
         conflictRows: () => options.conflicts ?? [],
         hash: () => options.hash ?? 'same',
         ...({} as Pick<Partition, 'transactions' | 'changes'>),
       },
-      journal: { pendingCount: 0 },
+      journal: { pending: () => [], pendingCount: 0 },
     },
   };
 }
