@@ -226,5 +226,7 @@ it('lists the removal of a node once', async () => {
   await lab.succeed(['leave', 'node4']);
   await lab.succeed(['kill', 'node1']);
   await see('.events', 'node1 was killed');
-  expect(await page.getByText('node4 was removed from the cluster').count()).toBe(1);
+  // For a moment, a hint in the header can have the same words.
+  const listed = page.locator('.events').getByText('node4 was removed from the cluster');
+  expect(await listed.count()).toBe(1);
 });

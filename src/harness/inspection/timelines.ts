@@ -233,11 +233,7 @@ class Follower {
     const startsAt = happened[0]?.t ?? timelineMs();
     const opening = isFirst ? [this.#openingAt(startsAt)] : [];
     const gap = this.#findGap(isFirst ? startsAt : Math.min(startsAt, this.#watchedAt));
-    const events = [...opening, ...gap, ...happened].filter((event) => {
-      // Only a start brings a removed name back. A probe may find its old process still running.
-      if (event.kind === 'condition' && event.condition === 'up') this.#removed.delete(event.node);
-      return this.#isNews(event);
-    });
+    const events = [...opening, ...gap, ...happened].filter((event) => this.#isNews(event));
     // What a probe has seen before a gap, or before a node or a fault changed, is out of date.
     if (gap.length > 0 || events.some(outdatesHealth)) {
       this.#probe = null;
@@ -455,6 +451,7 @@ class Follower {
 
   /** Applies the event, or returns false if the state already has it, as when two sources report it. */
   #isNews(event: TimelineEvent): boolean {
+    if (event.kind === 'condition' && event.condition === 'up') this.#removed.delete(event.node);
     // A report that began before a node had left still lists it as a member.
     const node = event.kind === 'member' ? event.name : 'node' in event ? event.node : null;
     if (this.#removed.has(node ?? '') || this.#clusterState.shows(event)) return false;
