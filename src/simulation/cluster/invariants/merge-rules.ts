@@ -214,19 +214,21 @@ export function checkMerges(
   });
 }
 
-/** The merged and the unmerged values of the key on this replica. */
-function countValues(replica: ReplicaView | undefined, key: string): number {
-  if (replica?.machine.kind !== 'data') return 0;
+/** The merged and the unmerged values of the key on this replica, newest first. */
+function listValues(replica: ReplicaView | undefined, key: string): (string | null)[] {
+  if (replica?.machine.kind !== 'data') return [];
   const { partition, journal } = replica.machine;
   const row = partition.peek(key);
-  const unmerged = journal.pending().filter((write) => write.key === key);
-  const all = [...(row === null ? [] : [row]), ...(row?.siblings ?? []), ...unmerged];
-  return all.filter(({ value }) => value !== null).length;
+  const merged = row === null ? [] : [{ ...row, hlc: row.version.hlc }, ...(row.siblings ?? [])];
+  return [...merged, ...journal.pending().filter((write) => write.key === key)]
+    .filter(({ value }) => value !== null)
+    .sort((a, b) => compareTimestamps(b.hlc, a.hlc))
+    .map(({ value }) => textOf(value));
 }
 
 /** Follows the keys that get more concurrent values than they may keep. */
 export class SiblingOverflows implements Invariant {
-  /** The values that merges have moved to the conflict log. */
+  /** The values that merges have moved to the conflict log, or that a read has cut as the oldest. */
   readonly #losers = new Set<string | null>();
   /**
    * The keys for which unmerged writes filled a read at `one`. Such a read leaves out the oldest values, but
@@ -251,9 +253,10 @@ export class SiblingOverflows implements Invariant {
     if (result.version?.index !== 0) return;
     const { key } = request.operation;
     const isFull = 1 + (result.siblings?.length ?? 0) === this.#siblingsMax;
-    // A later unmerged write may replace several values, so that the read is no longer full.
-    if (isFull || countValues(node?.replica(group), key) > this.#siblingsMax)
-      this.#cutKeys.add(key);
+    if (isFull) this.#cutKeys.add(key);
+    // The read is not full if a later unmerged write has replaced several values, but the oldest are cut.
+    for (const value of listValues(node?.replica(group), key).slice(this.#siblingsMax))
+      this.#losers.add(value);
   }
 
   mayHaveDisplaced(key: string, value: string): boolean {
