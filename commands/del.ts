@@ -65,7 +65,7 @@ async function deleteMany(
   const progress = await output.phases();
   const { result: keys, durationMs } = await runOperation(
     flags,
-    (db, options) => deleteKeys(db, { ...options, prefix }, { cluster, progress }),
+    (db, options) => deleteKeys(db, { ...options, prefix }, progress),
     cluster,
   ).finally(() => progress.stop());
   if (keys === 0 && looksLikePattern(prefix)) throw notAPattern(prefix, 'prefix');

@@ -37,7 +37,7 @@ export default class Reset extends DsysCommand<typeof Reset> {
     const question = `delete all keys of cluster ${name}?`;
     if (!flags.yes) await confirmOrRefuse(question, dsys`reset --name ${name} --yes`);
     const progress = await output.phases();
-    const deleting = withConnection(cluster, (db) => deleteAllKeys(db, { cluster, progress }));
+    const deleting = withConnection(cluster, (db) => deleteAllKeys(db, progress));
     const keys = await deleting.finally(() => progress.stop());
     for (const warning of warningsOf(cluster)) output.note(formatAdvice(warning));
     return {

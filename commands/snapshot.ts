@@ -172,7 +172,7 @@ async function restore(
   const { planRestore, restoreSnapshot } = await import('../src/cluster/data/restore.ts');
   const { selectCluster } = await import('../src/ui/cli/cluster/selection.ts');
   const bumpsVersions = flags['bump-versions'] ?? true;
-  const plan = await planRestore(snapshot, { name: flags.name, bumpsVersions });
+  await using plan = await planRestore(snapshot, { name: flags.name, bumpsVersions });
   const { name, exists, gatewaySteps: steps } = plan;
   const question = `replace cluster ${name} and all its data by snapshot ${snapshot}?`;
   const port = flags['base-port'] === undefined ? [] : ['--base-port', flags['base-port']];

@@ -69,6 +69,15 @@ describe.each(ways)('%s', (way) => {
     await lab.succeed(['wait', '--for', 'converged', ...patiently]);
   });
 
+  // The nodes were killed after `del --prefix job:`, so that the deletes are only in their logs.
+  test('the cluster with range deletes', async () => {
+    await open('range-deletes', way);
+    expect((await lab.succeed(['scan', ...patiently])).stdout).toBe(
+      'job\tv\njob:1\tagain\nuser:1\tv\n',
+    );
+    await lab.succeed(['wait', '--for', 'converged', ...patiently]);
+  });
+
   test('the cluster of d06040a, with a Redis collection of each type', async () => {
     const port = await randomBlock();
     await open('d06040a', way, '--redis', String(port));

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { readEntries, validateSnapshot } from '../../src/cluster/data/snapshot-file.ts';
+import { readEntries, readHeader, readRestorable } from '../../src/cluster/data/snapshot-file.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'dsys-snapshot-'));
 const path = join(folder, 'given.jsonl');
@@ -22,6 +22,12 @@ const value = 'Jörg…\u2028Å';
 function fileWith(last: object = { key: 'b', bytes: 'eA==' }, changes: object = {}): string {
   const lines = [{ format: 1, ...header, ...changes }, { key: 'a', text: value }, last];
   return lines.map((line) => `${JSON.stringify(line)}\n`).join('');
+}
+
+async function validateSnapshot(file: string) {
+  const found = await readHeader(file);
+  await Array.fromAsync(readRestorable(file, found));
+  return found;
 }
 
 function validate(content: string | Buffer) {

@@ -2,7 +2,7 @@
 // copied and exported. Needs `etcd` and `openssl` on PATH.
 
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -62,6 +62,25 @@ test('each server shows its own value of a key during a split', async () => {
   await expect.poll(replicas, patient).toMatchObject(holding('100', '40', '40'));
   await lab.succeed(['heal']);
   await expect.poll(replicas, patient).toMatchObject(holding('40', '40', '40'));
+});
+
+test('a prefix or all keys are deleted in pages, and locks stay', async () => {
+  await using db = await connect({ home: lab.home });
+  await lab.succeed(['reset', '--yes']);
+  const path = join(directory, 'many.csv');
+  const many = Array.from({ length: 10_500 }, (_, at) => `job:${at}`);
+  const others = ['!', '_', '__dsys', 'job', 'job;', 'ü', '😀'];
+  writeFileSync(path, ['key', ...many, ...others].map((key) => `${key},value\n`).join(''));
+  await lab.succeed(['copy', path, 'lab']);
+  await using lock = await db.lock('held', { ttlMs: 120_000 });
+  const deleted = async (...words: string[]) =>
+    (await lab.json([...words, '--yes'])).json.at('keys');
+  expect(await deleted('del', '--prefix', 'job:')).toBe(many.length);
+  expect(await Array.fromAsync(db.scan(), ({ key }) => key)).toEqual(others);
+  expect(await deleted('del', '--prefix', '_')).toBe(2);
+  expect(await deleted('reset')).toBe(others.length - 2);
+  expect(await Array.fromAsync(db.scan())).toEqual([]);
+  await db.put('fenced', 'still held', { fence: lock });
 });
 
 test('another size is not offered by dsys join', async () => {

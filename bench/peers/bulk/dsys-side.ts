@@ -19,6 +19,11 @@ export async function startDsys(name: string, build: Build, nodes: number): Prom
   return {
     name,
     connect: () => cluster.connect(),
+    put: (pairs) =>
+      pairs.length === 1 && pairs[0]
+        ? db.put(...pairs[0])
+        : db.batch(pairs.map(([put, value]) => ({ put, value }))),
+    get: async (key) => (await db.get(key)).value,
     load: (_, csv) => run(devNull, 'copy', csv, 'lab'),
     async scan(prefix) {
       const tally = new Tally();

@@ -6,7 +6,7 @@ import { connect } from '../../../src/database/client/connect.ts';
 import { RangeRequest, RangeResponse, TxnRequest } from '../../../src/database/etcd/rpc.ts';
 import { EtcdStore } from '../etcd-store.ts';
 import { GrpcChannel } from '../grpc-channel.ts';
-import { prefix as allKeys, type Data, Tally } from './data.ts';
+import { prefix as allKeys, type Data, type Pair, Tally } from './data.ts';
 import { runInto, type Side } from './side.ts';
 
 /** etcd's limit for a transaction. */
@@ -23,18 +23,22 @@ export async function startEtcd(version: string, nodes: number): Promise<Side> {
   let loaded = 0;
   const run = (file: string, ...words: string[]) =>
     runInto(file, ['etcdctl', `--endpoints=${address}`, '--command-timeout=10m', ...words], {});
+  const range = async (fields: Partial<RangeRequest>) => {
+    const request = RangeRequest.encode(RangeRequest.fromPartial(fields)).finish();
+    return RangeResponse.decode(await channel.call('/etcdserverpb.KV/Range', request)).kvs;
+  };
   return {
     name: store.name,
     connect: () => connect({ url: `etcd://${address}` }),
+    put: (pairs) => putAll(channel, pairs),
+    get: async (key) => (await range({ key: Buffer.from(key) }))[0]?.value,
     load(data) {
       loaded = data.keys;
       return load(channel, data);
     },
     async scan(prefix) {
-      const request = RangeRequest.encode(RangeRequest.fromPartial(rangeOf(prefix))).finish();
-      const response = await channel.call('/etcdserverpb.KV/Range', request);
       const tally = new Tally();
-      for (const { key, value } of RangeResponse.decode(response).kvs) tally.add(key, value);
+      for (const { key, value } of await range(rangeOf(prefix))) tally.add(key, value);
       return tally;
     },
     async scanByCommand(prefix, file) {
@@ -78,17 +82,21 @@ async function load(channel: GrpcChannel, data: Data): Promise<void> {
       // `take` would close the generator, which the other writers share.
       const next = Array.from({ length: putsMax }, () => pairs.next().value).filter(Boolean);
       if (next.length === 0) return;
-      const success = next.map(([key, value]) => ({
-        request: {
-          $case: 'requestPut' as const,
-          value: { key: Buffer.from(key), value: Buffer.from(value) },
-        },
-      }));
-      const request = TxnRequest.encode(TxnRequest.fromPartial({ success })).finish();
-      await channel.call('/etcdserverpb.KV/Txn', request);
+      await putAll(channel, next);
     }
   };
   await Promise.all(Array.from({ length: transactionsAtOnce }, write));
+}
+
+function putAll(channel: GrpcChannel, pairs: readonly Pair[]): Promise<unknown> {
+  const success = pairs.map(([key, value]) => ({
+    request: {
+      $case: 'requestPut' as const,
+      value: { key: Buffer.from(key), value: Buffer.from(value) },
+    },
+  }));
+  const request = TxnRequest.encode(TxnRequest.fromPartial({ success })).finish();
+  return channel.call('/etcdserverpb.KV/Txn', request);
 }
 
 function rangeOf(prefix: string) {

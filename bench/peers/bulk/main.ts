@@ -18,6 +18,7 @@ import { Data, prefix, Tally } from './data.ts';
 import { startDsys } from './dsys-side.ts';
 import { startEtcd } from './etcd-side.ts';
 import type { Result, Side } from './side.ts';
+import { smallOperations, timeSmallOperation } from './small-operations.ts';
 
 interface Measured {
   readonly side: string;
@@ -77,6 +78,12 @@ class Round {
       side.deletePrefix(tenth).then(() => stored(tenth)),
     );
     await this.#time('reset', new Tally(), () => side.reset().then(() => stored(prefix)));
+    for (const each of smallOperations.filter(({ row }) => this.#isWanted(row)))
+      this.measured.push({
+        side: side.name,
+        row: each.row,
+        ms: await timeSmallOperation(side, each),
+      });
   }
 
   async #time(

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import type { Db } from '../../../src/database/client/api.ts';
-import type { Data, Tally } from './data.ts';
+import type { Data, Pair, Tally } from './data.ts';
 
 /** Reads a result after its time was taken. */
 export type Result = () => Tally | Promise<Tally>;
@@ -13,6 +13,9 @@ export interface Side {
   readonly name: string;
   /** For the single puts and the watchers. */
   connect(): Promise<Db>;
+  /** Writes atomically. */
+  put(pairs: readonly Pair[]): Promise<unknown>;
+  get(key: string): Promise<Uint8Array | null | undefined>;
   /** `csv` is a file with the same data. */
   load(data: Data, csv: string): Promise<void>;
   scan(prefix: string): Promise<Tally>;

@@ -5,13 +5,13 @@ import type { VersionVector } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { Db } from '../../database/client/api.ts';
 import { can } from '../../database/client/capabilities.ts';
+import { forEachConcurrently } from '../../foundation/concurrency.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Pages } from '../../foundation/pages.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { formatDuration } from '../../foundation/units.ts';
 import { assertNotInterrupted, type WaitProgress, waitUntil } from '../wait-until.ts';
 import {
-  checkEntry,
   findSiblingLoss,
   hasExpired,
   type MovedEntry,
@@ -19,18 +19,19 @@ import {
   nameOf,
   type StoreRules,
 } from './entry.ts';
-import { PartitionBatches } from './partition-batches.ts';
+import type { EntrySpool } from './entry-spool.ts';
 import type { Remarks } from './remarks.ts';
-import { isUserKey, writeInOrder } from './user-entries.ts';
+import { isUserKey } from './user-entries.ts';
 
-/** Limits the memory of the values that are being sent. */
+/** More would keep other clients waiting, and displace changes before the watchers have asked for them. */
+const batchesMax = 24;
+/** For a cluster without transactions. Limits the memory of the values that are being sent. */
 const singlesMax = 64;
 /** A generous timeout, because the nodes may be busy for a while. */
 export const timeoutMs = 30_000;
 
 export interface Destination extends StoreRules {
   readonly db: Pick<Db, 'put' | 'get' | 'batch'>;
-  readonly partitions: number;
 }
 
 export interface Writing {
@@ -46,16 +47,15 @@ export interface Writing {
  * were sent, so that the numbers in the error are final.
  */
 export async function writeEntries(
-  pages: Pages<MovedEntry>,
+  { stages }: Pick<EntrySpool, 'stages'>,
   destination: Destination,
   writing: Writing,
 ): Promise<number> {
   const writer = new Writer(destination, writing);
   try {
-    await writeInOrder(pages, writer);
+    for (const batches of stages) await writer.write(batches);
     return writer.written;
   } catch (cause) {
-    await writer.batches.stop(cause);
     throw cause instanceof DsysError ? withCounts(cause, writer, writing.keys) : cause;
   }
 }
@@ -101,33 +101,34 @@ class Writer {
   uncertain = 0;
   readonly #to: Destination;
   readonly #writing: Writing;
-  readonly batches: PartitionBatches<MovedEntry>;
 
   constructor(to: Destination, writing: Writing) {
     this.#to = to;
     this.#writing = writing;
-    this.batches = new PartitionBatches({
-      partitions: can(to.kind, 'transactions') ? to.partitions : null,
-      singlesMax,
-      send: (entries) => sendOrSplit(entries, (part) => this.#send(part)),
-    });
   }
 
-  /** Queues an entry. Rejects if an earlier write has failed. */
-  add(entry: MovedEntry): Promise<void> {
-    assertNotInterrupted(this.#writing);
-    // The source may have changed since it was checked.
-    checkEntry(entry, this.#to);
-    if (entry.siblings) return this.batches.start([entry]);
-    return this.batches.add(entry, Buffer.byteLength(entry.key) + entry.value.length);
+  write(batches: Pages<MovedEntry>): Promise<void> {
+    const isBatched = can(this.#to.kind, 'transactions');
+    return forEachConcurrently(
+      this.#toRequests(batches, isBatched),
+      isBatched ? batchesMax : singlesMax,
+      (entries) => sendOrSplit(entries, (part) => this.#send(part)),
+    );
   }
 
-  flush(): Promise<void> {
-    return this.batches.flush();
+  /** A transaction cannot write concurrent values. */
+  async *#toRequests(batches: Pages<MovedEntry>, isBatched: boolean): Pages<MovedEntry> {
+    const isAlone = ({ siblings }: MovedEntry) => !isBatched || siblings !== undefined;
+    for await (const batch of batches) {
+      const together = batch.filter((entry) => !isAlone(entry));
+      for (const entries of [together, ...batch.filter(isAlone).map((entry) => [entry])]) {
+        assertNotInterrupted(this.#writing);
+        if (entries.length > 0) yield entries;
+      }
+    }
   }
 
   async #send(entries: readonly MovedEntry[]): Promise<void> {
-    if (this.batches.hasFailed) return;
     const { remarks, progress, keys: total } = this.#writing;
     const live = entries.filter((entry) => remarks.admit(entry, this.#to));
     const keys = live.filter(({ key }) => isUserKey(key)).length;

@@ -1,13 +1,21 @@
-// The first pass of a copy, and all of a dry run: checks every entry against the destination, and counts the
-// keys that it would overwrite. Nothing is changed.
+// What a copy does before its first write, and all of a dry run: checks every entry against the destination,
+// and counts the keys that it would overwrite. Nothing is changed.
 
 import type { Db } from '../../database/client/api.ts';
 import type { WriteCheck } from '../../database/etcd/write-check.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Pages } from '../../foundation/pages.ts';
-import { type Destination, sendOrSplit, timeoutMs, type Writing } from './bulk-writer.ts';
-import { checkEntry, type MovedEntry, type NamedKey } from './entry.ts';
-import { batchKeysMax } from './partition-batches.ts';
+import type { WaitProgress } from '../wait-until.ts';
+import { type Destination, sendOrSplit, timeoutMs } from './bulk-writer.ts';
+import {
+  checkEntry,
+  hasExpired,
+  type MovedEntry,
+  type NamedKey,
+  type StoreRules,
+} from './entry.ts';
+import type { EntrySpool } from './entry-spool.ts';
+import { Remarks } from './remarks.ts';
 import { isUserKey } from './user-entries.ts';
 
 export interface Counts {
@@ -25,41 +33,64 @@ export interface CheckedDestination extends Destination {
 /** A destination with fewer keys is listed once, which saves a read for each entry. */
 const listedMax = 1000;
 
-export async function checkEntries(
-  pages: Pages<MovedEntry>,
-  to: CheckedDestination,
-  checking: Pick<Writing, 'remarks' | 'progress'> & { readonly prefix: string },
-): Promise<Counts> {
-  const { remarks, progress, prefix } = checking;
-  const { db, check } = to;
-  const listed = await ifPermitted(listKeys(db, prefix));
-  const exists = async ({ key }: NamedKey) =>
-    listed?.has(key) ?? (await db.get(key, { timeoutMs })).found;
-  let keys = 0;
-  let overwritten: number | null = 0;
-  let largest: MovedEntry | undefined;
-  const waiting: NamedKey[] = [];
-  const checkWaiting = async (): Promise<void> => {
-    const batch = waiting.splice(0);
-    if (check && batch.length > 0)
-      await sendOrSplit(batch, (part) => check.checkPermission(part.map(({ key }) => key)));
-    const visible = batch.filter(({ key }) => isUserKey(key));
-    keys += visible.length;
-    progress.begin(`checking the keys: ${keys}`);
-    if (overwritten === null) return;
-    const found = await ifPermitted(Promise.all(visible.map(exists)));
-    overwritten = found && overwritten + found.filter(Boolean).length;
-  };
-  for await (const page of pages)
-    for (const entry of page) {
-      checkEntry(entry, to);
-      if (!remarks.admit(entry, to)) continue;
-      if (largest === undefined || sizeOf(entry) > sizeOf(largest)) largest = entry;
-      if (waiting.push({ key: entry.key, line: entry.line }) === batchKeysMax) await checkWaiting();
+/** Applies the rules that need no request, in the order of the source, so an error names the first. */
+export class EntryCheck {
+  readonly remarks = new Remarks();
+  readonly #rules: StoreRules;
+  #largest: MovedEntry | undefined;
+  /** It is thrown later, because errors of the source come first. */
+  #refusal: unknown = null;
+
+  constructor(rules: StoreRules) {
+    this.#rules = rules;
+  }
+
+  async *inspect(pages: Pages<MovedEntry>): Pages<MovedEntry> {
+    for await (const page of pages) {
+      for (const entry of page) if (this.#refusal === null) this.#check(entry);
+      yield page;
     }
-  await checkWaiting();
-  if (check && largest) await sendOrSplit([largest], () => check.checkSize(sizeOf(largest)));
-  return { keys, overwritten };
+  }
+
+  /** Asks the destination about the entries that `inspect` has passed to the spool. */
+  async finish(
+    { stages }: EntrySpool,
+    { db, check }: CheckedDestination,
+    { prefix, progress }: { readonly prefix: string; readonly progress: WaitProgress },
+  ): Promise<Counts> {
+    const listed = await ifPermitted(listKeys(db, prefix));
+    if (this.#refusal !== null) throw this.#refusal;
+    const exists = async ({ key }: NamedKey) => (await db.get(key, { timeoutMs })).found;
+    let keys = 0;
+    let overwritten: number | null = 0;
+    for (const batches of stages)
+      for await (const all of batches) {
+        const batch = all.filter((entry) => !hasExpired(entry));
+        if (check && batch.length > 0)
+          await sendOrSplit(batch, (part) => check.checkPermission(part.map(({ key }) => key)));
+        const visible = batch.filter(({ key }) => isUserKey(key));
+        keys += visible.length;
+        progress.begin(`checking the keys: ${keys}`);
+        if (overwritten === null) continue;
+        const found: boolean[] | null = listed
+          ? visible.map(({ key }) => listed.has(key))
+          : await ifPermitted(Promise.all(visible.map(exists)));
+        overwritten = found && overwritten + found.filter(Boolean).length;
+      }
+    const largest = this.#largest;
+    if (check && largest) await sendOrSplit([largest], () => check.checkSize(sizeOf(largest)));
+    return { keys, overwritten };
+  }
+
+  #check(entry: MovedEntry): void {
+    try {
+      checkEntry(entry, this.#rules);
+    } catch (cause) {
+      this.#refusal = cause;
+    }
+    if (!this.remarks.admit(entry, this.#rules)) return;
+    if (this.#largest === undefined || sizeOf(entry) > sizeOf(this.#largest)) this.#largest = entry;
+  }
 }
 
 function sizeOf({ key, value }: MovedEntry): number {

@@ -25,7 +25,7 @@ import { type Cluster, kindOf, openCluster } from '../cluster.ts';
 import { connectTo } from '../connection.ts';
 import { adviceWithoutFlags, diagnosed } from '../faults/cluster-facts.ts';
 import { writeEntries } from './bulk-writer.ts';
-import { type CheckedDestination, type Counts, checkEntries } from './check-entries.ts';
+import { type CheckedDestination, type Counts, EntryCheck } from './check-entries.ts';
 import { type MovedEntry, rulesOfCluster } from './entry.ts';
 import { EntrySpool } from './entry-spool.ts';
 import { ExportDraft, type Exporting, expectExportFile } from './export-file.ts';
@@ -223,11 +223,15 @@ async function clusterSink(origin: Origin, name: string, options: CopyOptions): 
       `${to.paths.name} cannot be copied to itself`,
       advice`name two clusters; ${dsys`ls`} lists them`,
     );
-  const spool = await inTmpdir(() => new EntrySpool());
+  const spool = await inTmpdir(() => new EntrySpool(to.file.settings.partitions));
+  let check: EntryCheck;
   return {
     directory: spool.directory,
-    save: (pages) => inTmpdir(() => spool.write(pages)),
-    finish: () => copyEntries(spool, to, options),
+    save(pages) {
+      check = new EntryCheck(rulesOfCluster(to));
+      return inTmpdir(() => spool.write(check.inspect(pages)));
+    },
+    finish: () => copyEntries(spool, check, to, options),
   };
 }
 
@@ -240,16 +244,20 @@ async function readSource(origin: Origin, options: CopyOptions, { save }: Sink):
   }
 }
 
-function copyEntries(spool: EntrySpool, cluster: Cluster, options: CopyOptions): Promise<Written> {
+function copyEntries(
+  spool: EntrySpool,
+  check: EntryCheck,
+  cluster: Cluster,
+  options: CopyOptions,
+): Promise<Written> {
   return withDestination(cluster, async (to) => {
-    const expected = new Remarks();
-    const counts = await checkEntries(spool.read(), to, { ...options, remarks: expected });
-    const checked = { ...counts, warnings: expected.warnings };
+    const counts = await check.finish(spool, to, options);
+    const checked = { ...counts, warnings: check.remarks.warnings };
     await approve(checked, overwriteQuestion(cluster, counts), options);
     if (options.dryRun) return checked;
     const remarks = new Remarks();
     const keys = await options.interruptible((signal) =>
-      writeEntries(spool.read(), to, { ...options, keys: counts.keys, remarks, signal }),
+      writeEntries(spool, to, { ...options, keys: counts.keys, remarks, signal }),
     );
     return { ...counts, keys, warnings: remarks.warnings };
   });
@@ -268,7 +276,7 @@ async function withDestination<Result>(
 ): Promise<Result> {
   const { file } = cluster;
   const withDb = async (db: Db): Promise<Result> => {
-    const to = { db, ...rulesOfCluster(cluster), partitions: file.settings.partitions };
+    const to = { db, ...rulesOfCluster(cluster) };
     if (file.etcd === undefined) return work(to);
     const { WriteCheck } = await import('../../database/etcd/write-check.ts');
     const check = new WriteCheck(file.etcd, file);

@@ -1,26 +1,26 @@
 // Deletes many keys: for `dsys del --prefix`, for `dsys reset`, after a workload, and for clusters in tests.
 
 import type { Db, ScanOptions } from '../../database/client/api.ts';
-import { can } from '../../database/client/capabilities.ts';
-import { pagesOf } from '../../database/client/scan-pages.ts';
+import type { RangeDeleter } from '../../database/client/operations/range-deletes.ts';
+import { forEachConcurrently } from '../../foundation/concurrency.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import { type Cluster, kindOf } from '../cluster.ts';
 import { noProgress, type WaitProgress } from '../wait-until.ts';
-import { PartitionBatches } from './partition-batches.ts';
-import { deleteUnusedParts, expectDeletable, scanUserEntries } from './user-entries.ts';
+import {
+  deleteUnusedParts,
+  expectDeletable,
+  isUserKey,
+  listUserRanges,
+  scanUserEntries,
+} from './user-entries.ts';
 
 /** Concurrent deletes: far fewer than a node accepts, but enough to share disk writes. */
 const singlesMax = 500;
 /** A generous timeout, because the nodes may be busy for a while. */
 const timeoutMs = 30_000;
 
-interface Deleting {
-  /** If it is given and has transactions, the keys of a partition are deleted together. */
-  readonly cluster?: Cluster;
-  readonly progress?: WaitProgress;
-}
-
-type Deleter = Pick<Db, 'scan' | 'del' | 'batch'>;
+type Deleter = Pick<Db, 'scan' | 'del'> & Partial<RangeDeleter>;
+type Options = Omit<ScanOptions, 'after' | 'limit'>;
+type OnDeleted = (count: number) => void;
 
 /**
  * Returns the number of keys. A delete at quorum also removes the siblings of a key. This is not atomic:
@@ -28,53 +28,56 @@ type Deleter = Pick<Db, 'scan' | 'del' | 'batch'>;
  */
 export async function deleteKeys(
   db: Deleter,
-  { prefix = '', ...given }: Omit<ScanOptions, 'after' | 'limit'> = {},
-  { cluster, progress = noProgress }: Deleting = {},
+  given: Options = {},
+  progress: WaitProgress = noProgress,
 ): Promise<number> {
   const options = { timeoutMs, ...given };
-  // A transaction has neither of these options.
-  const { consistency = 'quorum', via, ...ofBatch } = options;
-  const isPlain = consistency === 'quorum' && via === undefined;
-  const isBatched = isPlain && cluster !== undefined && can(kindOf(cluster), 'transactions');
   let deleted = 0;
-  const batches = new PartitionBatches({
-    partitions: isBatched ? cluster.file.settings.partitions : null,
-    singlesMax,
-    async send(items) {
-      const [first] = items;
-      if (first !== undefined && items.length === 1) await db.del(first.key, options);
-      else
-        await db.batch(
-          items.map(({ key }) => ({ del: key })),
-          ofBatch,
-        );
-      deleted += items.length;
-    },
-  });
+  const onDeleted = (count: number) => {
+    deleted += count;
+    progress.begin(`deleting the keys: ${deleted}`);
+  };
   try {
-    for await (const page of pagesOf(scanUserEntries(db, { ...options, prefix }))) {
-      for (const { key } of page) {
-        expectDeletable(key);
-        await batches.add({ key }, Buffer.byteLength(key));
-      }
-      progress.begin(`deleting the keys: ${deleted}`);
-    }
-    await batches.flush();
+    if (!(await deleteRanges(db, options, onDeleted))) await deleteSingly(db, options, onDeleted);
     return deleted;
   } catch (cause) {
-    await batches.stop(cause);
     if (!(cause instanceof DsysError) || deleted === 0) throw cause;
     const message = `${cause.message}; keys deleted before that: ${deleted}`;
     throw cause.with({ message, details: { ...cause.details, deleted } });
   }
 }
 
+/** Returns false if each key needs a request of its own. */
+async function deleteRanges(db: Deleter, options: Options, onDeleted: OnDeleted): Promise<boolean> {
+  const { prefix = '', consistency } = options;
+  if (db.deleteRange === undefined || consistency === 'one' || !isUserKey(prefix)) return false;
+  try {
+    for (const range of listUserRanges(prefix))
+      await db.deleteRange?.({ ...options, ...range, onDeleted });
+    return true;
+  } catch (cause) {
+    // The refusals of PBFT, of a cluster in a rolling upgrade, and of a node that does not know the request.
+    const codes = ['unsupported', 'feature-missing', 'invalid-argument'];
+    if (cause instanceof DsysError && codes.includes(cause.code)) return false;
+    throw cause;
+  }
+}
+
+function deleteSingly(db: Deleter, { prefix = '', ...options }: Options, onDeleted: OnDeleted) {
+  const entries = scanUserEntries(db, { ...options, prefix });
+  return forEachConcurrently(entries, singlesMax, async ({ key }) => {
+    expectDeletable(key);
+    await db.del(key, options);
+    onDeleted(1);
+  });
+}
+
 /** Also deletes what the Redis gateway has stored for itself. */
 export async function deleteAllKeys(
   db: Deleter & Pick<Db, 'transaction'>,
-  deleting?: Deleting,
+  progress?: WaitProgress,
 ): Promise<number> {
-  const count = await deleteKeys(db, {}, deleting);
+  const count = await deleteKeys(db, {}, progress);
   await deleteUnusedParts(db);
   return count;
 }

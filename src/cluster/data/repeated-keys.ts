@@ -31,10 +31,12 @@ export async function* expectUnique(
 
 /** Returns true if the key is certainly new. */
 function addTo(filter: Uint8Array, key: string): boolean {
-  const digest = hash('sha1', key);
+  const digest = hash('sha1', key, 'latin1');
   let isNew = false;
   for (let at = 0; at < hashesPerKey; at++) {
-    const bit = Number.parseInt(digest.slice(8 * at, 8 * at + 8), 16) % filterBits;
+    let word = 0;
+    for (let byte = 4 * at; byte < 4 * at + 4; byte++) word = (word << 8) | digest.charCodeAt(byte);
+    const bit = word & (filterBits - 1);
     const byte = filter[bit >> 3] ?? 0;
     filter[bit >> 3] = byte | (1 << (bit & 7));
     isNew ||= filter[bit >> 3] !== byte;

@@ -21,7 +21,13 @@ import {
 import { assertStopped, killAll, releaseStopped, stopNodes } from '../lifecycle/down.ts';
 import { reapOnExit } from '../lifecycle/temporary-cluster.ts';
 import { executePlan } from '../lifecycle/up.ts';
-import { nodesOf, planCreate, type UpOptions, type UpPlan } from '../lifecycle/up-plan.ts';
+import {
+  countPartitions,
+  nodesOf,
+  planCreate,
+  type UpOptions,
+  type UpPlan,
+} from '../lifecycle/up-plan.ts';
 import { withUpLock } from '../lock-files.ts';
 import { blockPorts, blocksOverlap, busyPorts } from '../ports/port-blocks.ts';
 import { gatewayPort, runningGateway, startCommand } from '../processes/gateways.ts';
@@ -34,15 +40,18 @@ import {
 } from '../wait-until.ts';
 import { writeEntries } from './bulk-writer.ts';
 import { rulesOfCluster, rulesOfSettings } from './entry.ts';
+import { EntrySpool } from './entry-spool.ts';
+import { inTmpdir } from './file-draft.ts';
 import { assertHigherVersions, startLogs, versionAboveAllEarlier } from './first-version.ts';
 import type { Loss } from './formats.ts';
 import { type DataWarning, Remarks, refuseLosses } from './remarks.ts';
 import { expectSnapshot } from './snapshot.ts';
-import { type Header, readEntries, savedWarnings, validateSnapshot } from './snapshot-file.ts';
+import { type Header, readHeader, readRestorable, savedWarnings } from './snapshot-file.ts';
 
 /** A valid snapshot, and the cluster that is made of it. */
-interface RestorePlan {
-  readonly path: string;
+interface RestorePlan extends AsyncDisposable {
+  /** The entries of the snapshot. Disposing of the plan deletes them. */
+  readonly spool: EntrySpool;
   readonly header: Header;
   readonly name: string;
   /** True if a stopped cluster is replaced. */
@@ -64,14 +73,18 @@ export async function planRestore(
   { name, bumpsVersions }: { readonly name: string | undefined; readonly bumpsVersions: boolean },
 ): Promise<RestorePlan> {
   const path = expectSnapshot(snapshot);
-  const header = await validateSnapshot(path);
+  const header = await readHeader(path);
+  const { kind } = rulesOfSettings(header.settings);
+  await using cleanup = new AsyncDisposableStack();
+  const spool = await inTmpdir(() => new EntrySpool(countPartitions(header.settings, kind)));
+  cleanup.defer(() => spool.directory.remove());
+  await inTmpdir(() => spool.write(readRestorable(path, header)));
   const paths = clusterPaths(name ?? header.cluster);
   const exists = clusterNames().includes(paths.name);
   if (exists) {
     expectCapability(kindOf(readCluster(paths)), 'processes');
     assertStopped(paths);
   }
-  const { kind } = rulesOfSettings(header.settings);
   const gatewaySteps = protocols.flatMap((protocol) => {
     const port =
       suggestPort(paths, protocol) ?? suggestPort(clusterPaths(header.cluster), protocol);
@@ -81,7 +94,17 @@ export async function planRestore(
     ];
   });
   const warnings = savedWarnings(header);
-  return { path, header, name: paths.name, exists, gatewaySteps, warnings, bumpsVersions };
+  const owned = cleanup.move();
+  return {
+    spool,
+    header,
+    name: paths.name,
+    exists,
+    gatewaySteps,
+    warnings,
+    bumpsVersions,
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
 }
 
 function suggestPort(paths: ClusterPaths, protocol: Protocol): number | null {
@@ -151,15 +174,14 @@ async function startEmpty(
 
 async function fill(
   cluster: Cluster,
-  { path, header, warnings }: RestorePlan,
+  { spool, header, warnings }: RestorePlan,
   { limit, progress, allow }: Restoration,
 ): Promise<Omit<Restored, 'versionsAbove'>> {
   progress.begin('writing the keys');
-  const to = { ...rulesOfCluster(cluster), partitions: cluster.file.settings.partitions };
   const remarks = new Remarks();
   const writing = { keys: header.keys, remarks, progress, signal: limit.signal };
   const keys = await withConnection(cluster, async (db) => {
-    const written = await writeEntries(readEntries(path), { ...to, db }, writing);
+    const written = await writeEntries(spool, { ...rulesOfCluster(cluster), db }, writing);
     await assertHigherVersions(cluster, db);
     return written;
   }).catch((cause: unknown) => {

@@ -58,17 +58,14 @@ export function isHeaderLine(text: string): boolean {
   return typeof fields?.format === 'number' && !('key' in fields);
 }
 
-/** Reads the whole file for a restore. Rejects with the first error and its line. */
-export async function validateSnapshot(path: string): Promise<Header> {
-  const header = await readHeader(path);
+/** For a restore. Throws the first error with its line, at the latest after the last page. */
+export function readRestorable(path: string, header: Header): Pages<MovedEntry> {
   const rules = rulesOfSettings(header.settings);
-  const check = (entry: MovedEntry): void => {
+  return readValidEntries(path, header, (entry) => {
     checkEntry(entry, rules);
     if (findSiblingLoss(entry, rules) === 'siblings')
       throw badLine(entry.line ?? 0, 'has siblings, but the settings give its key another policy');
-  };
-  for await (const _ of readValidEntries(path, header, check));
-  return header;
+  });
 }
 
 /** Throws if the file is damaged, at the latest after the last page. */

@@ -374,8 +374,13 @@ function wrongWidth(
 
 /** A script that does not escape quotes can open one in a value, and close it by chance some rows later. */
 function looksLikeRows(cell: string, { delimiter }: Pick<Layout, 'delimiter'>): boolean {
-  const [, ...later] = cell.split('\n');
-  return later.length > 0 && later.every((line) => line.includes(delimiter));
+  return (
+    cell.includes('\n') &&
+    cell
+      .split('\n')
+      .slice(1)
+      .every((line) => line.includes(delimiter))
+  );
 }
 
 function hasQuoted({ raw }: Row, cell: string): boolean {

@@ -4,11 +4,13 @@
 // together with their head.
 
 import type { Db, Entry, ScanOptions } from '../../database/client/api.ts';
+import type { RangeOptions } from '../../database/client/operations/range-deletes.ts';
 import { type PagedEntry, pagesOf } from '../../database/client/scan-pages.ts';
-import { isPartOfLog } from '../../database/client/validation/reserved-keys.ts';
+import { internalPrefix, isPartOfLog } from '../../database/client/validation/reserved-keys.ts';
 import { argumentError, DsysError } from '../../foundation/errors.ts';
 import type { Pages } from '../../foundation/pages.ts';
 import {
+  afterInternalKeys,
   chainOf,
   decodeSegment,
   encodeSegment,
@@ -49,6 +51,17 @@ export function scanUserEntries(db: Pick<Db, 'scan'>, options: ScanOptions): Asy
   return scanVisible(db, options);
 }
 
+/** The ranges that have the keys of `scanUserEntries`. */
+export function listUserRanges(
+  prefix: string,
+): Pick<RangeOptions, 'prefix' | 'after' | 'before'>[] {
+  if (!internalPrefix.startsWith(prefix)) return [{ prefix }];
+  return [
+    { prefix, before: internalPrefix },
+    { prefix, after: afterInternalKeys },
+  ];
+}
+
 /** Throws for a part of a large collection, whose other parts would be useless without it. */
 export function expectDeletable(key: string): void {
   if (!isPartOfLog(key)) return;
@@ -63,7 +76,7 @@ export function deleteUnusedParts(db: Pick<Db, 'scan' | 'del' | 'transaction'>):
   return collectAllLogs(db);
 }
 
-/** Yields all entries, with the parts of each large collection. Write them with `writeInOrder`. */
+/** Yields all entries, with the parts of each large collection. Write them in the order of `stageOf`. */
 export async function* exportEntries(
   db: Pick<Db, 'scan'>,
   prefix = '',
@@ -160,23 +173,12 @@ export async function* exportSaved<Saved extends Pick<Entry, 'key' | 'value'>>(
 }
 
 /**
- * Passes exported entries to a writer that may reorder them between two flushes. The segments of a collection
- * must be written before its head, and the head before its registration.
+ * Exported entries are written in three stages, each in any order. The segments of a collection must be
+ * written before its head, and the head before its registration.
  */
-export async function writeInOrder<Moved extends Pick<Entry, 'key' | 'value'>>(
-  pages: Pages<Moved>,
-  writer: { add(entry: Moved): Promise<void>; flush(): Promise<void> },
-): Promise<void> {
-  const registrations: Moved[] = [];
-  for await (const page of pages)
-    for (const entry of page) {
-      if (isLargeCollection(entry)) await writer.flush();
-      if (entry.key.startsWith(registrationPrefix)) registrations.push(entry);
-      else await writer.add(entry);
-    }
-  await writer.flush();
-  for (const entry of registrations) await writer.add(entry);
-  await writer.flush();
+export function stageOf(entry: Pick<Entry, 'key' | 'value'>): number {
+  if (entry.key.startsWith(registrationPrefix)) return 2;
+  return isLargeCollection(entry) ? 1 : 0;
 }
 
 function damaged(key: string): DsysError {

@@ -5,7 +5,12 @@ import { accessSync, constants, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isPbftSize, liarsMax } from '../../core/model/configuration.ts';
 import type { ConflictRules } from '../../core/model/control-row.ts';
-import { can, expectCapability, unsupported } from '../../database/client/capabilities.ts';
+import {
+  type ClusterKind,
+  can,
+  expectCapability,
+  unsupported,
+} from '../../database/client/capabilities.ts';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
 import {
   type Advice,
@@ -207,6 +212,10 @@ export function nodesOf({ nodes, consensus }: ClusterConfig): number {
   return nodes ?? (consensus === 'pbft' ? 4 : defaults.nodes);
 }
 
+export function countPartitions({ partitions }: ClusterConfig, kind: ClusterKind): number {
+  return partitions ?? (kind === 'raft' ? defaults.partitions : 1);
+}
+
 /** Plans a new cluster, whatever dsys.yaml says. */
 export async function planCreate(
   name: string,
@@ -225,7 +234,6 @@ export async function planCreate(
   if (hasOneLog) assertFitsOneLog(kind, { ...wanted, ...(zones && { zones }) }, options);
   if (consensus === 'pbft') assertPbftSize(nodes);
   if (engine === 'etcd') await assertEtcdInstalled();
-  const partitions = hasOneLog ? 1 : defaults.partitions;
   const replicas = hasOneLog ? nodes : Math.min(defaults.replication, nodes);
   const replication = wanted.replication ?? replicas;
   if (replication > nodes) throw tooFewNodes(nodes, replication);
@@ -242,7 +250,7 @@ export async function planCreate(
     replication,
     engine,
     consensus,
-    partitions: wanted.partitions ?? partitions,
+    partitions: countPartitions(wanted, kind),
     deadNodeTimeoutMs: wanted.deadNodeTimeout ?? defaults.deadNodeTimeout,
     leaders: wanted.leaders ?? defaults.leaders,
     zones: zones ?? [],

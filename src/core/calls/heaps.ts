@@ -37,7 +37,7 @@ export class Heaps {
 /** A delete needs memory for its tombstone before it frees any, so a `critical` node refuses it too. */
 export function isRefusedUnder(pressure: MemoryPressure, operation: Operation): boolean {
   if (pressure !== 'critical') return pressure === 'full' && storesValue(operation);
-  return isOf(operation, 'write') || transactionWrites(operation).length > 0;
+  return isOf(operation, 'write', 'range') || transactionWrites(operation).length > 0;
 }
 
 /** True for a write that is not only a delete. */

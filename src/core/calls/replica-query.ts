@@ -89,8 +89,11 @@ function contentOf(command: Command, asked: string): Content {
   if (isHealthCheck(command)) return { ...empty, what: 'health check' };
   const what = command.kind;
   switch (command.kind) {
-    case 'write':
-      return { ...writeOf({ value: null, ...command.operation }), key: command.operation.key };
+    case 'write': {
+      const { operation } = command;
+      if (operation.kind === 'delete-range') return { ...empty, what: operation.kind };
+      return { ...writeOf({ value: null, ...operation }), key: operation.key };
+    }
     case 'merge':
       return { ...writeOf(command.write), what, key: command.write.key };
     case 'expire':

@@ -6,10 +6,10 @@
 //   get, scan, put, delete and watch at `one`   any replica of the partition
 //   everything else                             the leader of the partition or of the control group
 
-import { isInRange } from '../data/keys.ts';
 import { assert } from '../model/assert.ts';
 import type { Supports } from '../model/control-row.ts';
 import { controlGroup, type GroupId, groupId } from '../model/ids.ts';
+import type { RangeDelete } from '../model/key-range.ts';
 import { type Bounds, limits, utf8Length } from '../model/limits.ts';
 import {
   isOf,
@@ -87,7 +87,10 @@ export class Router {
   #routeToGroup(call: Call, operation: GroupOperation): void {
     const { calls, replicas, liveness, heaps } = this.#options;
     const refused =
-      this.#validate(call.request, operation) ?? this.#overload() ?? heaps.refusalOf(operation);
+      this.#validate(call.request, operation) ??
+      this.#missingFeature(operation) ??
+      this.#overload() ??
+      heaps.refusalOf(operation);
     if (refused !== null) {
       calls.refuse(call, null, refused);
       return;
@@ -174,7 +177,8 @@ export class Router {
     else if (holds.delays(call, replica)) {
       const isOver = () => !holds.delays(call, replica);
       calls.wait(call, { for: 'hold', replica, isOver, next: () => this.route(call) });
-    } else if (isOf(operation, 'write')) writes.start({ call, replica, operation, session });
+    } else if (isOf(operation, 'write', 'range'))
+      writes.start({ call, replica, operation, session });
     else transactions.start({ call, replica, parts: this.#partsOf(operation), session });
   }
 
@@ -203,13 +207,13 @@ export class Router {
     }
     if (operation.kind === 'scan') {
       const page = { kind: 'scanned', ...journal.scan(operation, partition) } as const;
-      const isUndecided = replica.isUndecided((key) => isInRange(key, operation));
+      const isUndecided = replica.isUndecided(operation);
       calls.answer(call, isUndecided ? { ...page, isUndecided } : page);
       return;
     }
     assert(operation.kind === 'get', 'other reads at `one` are refused earlier');
     const { key } = operation;
-    if (replica.isUndecided((each) => each === key) && !journal.hasOverwritten(key, partition)) {
+    if (replica.isUndecided(operation) && !journal.hasOverwritten(key, partition)) {
       const { self } = liveness;
       const message = `${self} was restarted, and does not know whether the key's last write was committed`;
       calls.refuse(call, replica, { reason: 'unavailable', message, missing: [self] });
@@ -234,6 +238,13 @@ export class Router {
       const message = 'the write is being merged';
       calls.refuse(call, replica, { reason: 'overloaded', message });
     }
+  }
+
+  /** Checked before forwarding too, because an older node drops a frame with an unknown operation. */
+  #missingFeature(operation: GroupOperation) {
+    if (!isOf(operation, 'range') || this.#options.supports('rangeDeletes')) return null;
+    const message = 'some nodes are too old to delete a range';
+    return { reason: 'feature-missing', message } as const;
   }
 
   #overload() {
@@ -284,6 +295,7 @@ export function validateRequest(
   partitioning: Partitioning,
 ): string | null {
   if (isOf(operation, 'read', 'write')) return validateKeys(request, operation, partitioning);
+  if (isOf(operation, 'range')) return validateRange(request, operation, partitioning);
   if (isOf(operation, 'lock')) return validateLock(operation);
   if (isOf(operation, 'watch')) return validateGroup(operation.group, partitioning);
   if (!isOf(operation, 'transaction')) return null;
@@ -314,6 +326,16 @@ function validateKeys(
   if (operation.kind === 'put' && operation.value.length > limits.valueBytesMax)
     return `the value has ${operation.value.length} bytes; the maximum is ${limits.valueBytesMax}`;
   return null;
+}
+
+function validateRange(
+  { session, consistency }: Request,
+  { group, prefix, from }: RangeDelete,
+  partitioning: Partitioning,
+): string | null {
+  if (session === null) return 'a write needs a session';
+  if (consistency === 'one') return 'deleting a range needs consistency quorum or all';
+  return from < prefix ? 'the range begins before its prefix' : validateGroup(group, partitioning);
 }
 
 function validateGroup(group: GroupId, { partitions }: Partitioning): string | null {

@@ -4,6 +4,7 @@
 
 import type { ClusterTime, HybridClock } from '../clocks/hlc.ts';
 import type { ApplyResult, Partition } from '../data/partition.ts';
+import { firstKeyOf } from '../data/ranges.ts';
 import type { ExpiryRow, SessionResult } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
 import { commandSize } from '../model/command.ts';
@@ -15,6 +16,7 @@ import {
   type Version,
   zeroTimestamp,
 } from '../model/ids.ts';
+import type { RangeDelete } from '../model/key-range.ts';
 import { type Bounds, limits } from '../model/limits.ts';
 import type { Result, SessionRef, WriteOperation } from '../model/operation.ts';
 import type { Fence } from '../model/transaction.ts';
@@ -26,7 +28,7 @@ import type { Holds } from './holds.ts';
 interface WriteRequest {
   readonly call: Call;
   readonly replica: Replica;
-  readonly operation: WriteOperation;
+  readonly operation: WriteOperation | RangeDelete;
   readonly session: SessionRef;
 }
 
@@ -35,7 +37,7 @@ export const clientClockAhead = {
   message: 'the clock of the client is weeks ahead of this node',
 } as const;
 
-type Written = Extract<SessionResult, { kind: 'written' }>;
+type Written = Extract<SessionResult, { kind: 'written' | 'deleted' }>;
 
 export class Writes {
   readonly #calls: Calls;
@@ -166,7 +168,8 @@ export class Writes {
     this.#calls.propose<ApplyResult>(call, replica, command, {
       onApplied: (result, index) => {
         if (result.kind === 'locked') this.#waitForLock(request);
-        else if (result.kind === 'written') this.#onWritten(request, result, index);
+        else if (result.kind === 'written' || result.kind === 'deleted')
+          this.#onWritten(request, result, index);
         else this.#calls.refuse(call, replica, refusalOf(result));
       },
       onEnd: () => this.#queue.end(size),
@@ -174,14 +177,17 @@ export class Writes {
   }
 
   #siblingRule({ replica: { machine }, operation }: WriteRequest): { keepsUnseen?: true } | null {
+    if (operation.kind === 'delete-range') return null;
     if (operation.kind !== 'increment' && operation.context === null) return null;
     const policy = machine.kind === 'data' && machine.partition.resolver.policyOf(operation.key);
     return policy === 'siblings' && this.#supports('mergedExpiry') ? { keepsUnseen: true } : null;
   }
 
-  #onWritten({ call, replica }: WriteRequest, { version, number }: Written, index: LogIndex): void {
+  #onWritten({ call, replica }: WriteRequest, result: Written, index: LogIndex): void {
+    const { version } = result;
     const written = (acks: readonly NodeId[]): Result => {
-      return { kind: 'written', version, acks, number, via: this.#liveness.self };
+      if (result.kind === 'deleted') return result;
+      return { kind: 'written', version, acks, number: result.number, via: this.#liveness.self };
     };
     if (call.request.consistency === 'all') {
       this.#allReplicas.start({ call, replica, index, written: version, result: written });
@@ -220,7 +226,7 @@ function isLocked({ call, replica, operation }: WriteRequest): boolean {
   const locks = transactionsOf(replica)?.locks;
   if (locks === undefined || locks.isEmpty) return false;
   const { fence } = call.request;
-  return locks.isLocked(operation.key) || (fence !== undefined && locks.blocks(fence));
+  return locks.isLocked(firstKeyOf(operation)) || (fence !== undefined && locks.blocks(fence));
 }
 
 /** Why the state machine has refused a write. */
@@ -422,7 +428,7 @@ const proposalsMax = 1024;
  */
 const openMax = 4096;
 
-/** Drops unused pins, and proposes to delete the expired values of the partitions that this node leads. */
+/** Drops unused pins. In the partitions that this node leads, sorts keys and has expired values deleted. */
 export class Expirations {
   readonly #replicas: Replicas;
   readonly #clock: HybridClock;
@@ -452,6 +458,11 @@ export class Expirations {
         room -= this.#proposed.get(replica) ?? 0;
     }
     this.#ticks = 0;
+    // The first scan after a load would sort all partitions at once, and keep other clients waiting.
+    all.some(
+      ({ raft, machine }) =>
+        raft.isLeader && machine.kind === 'data' && machine.partition.sortIfStale(),
+    );
     const first = this.#first;
     for (let at = 0; at < all.length && room > 0; at++) {
       const replica = all[(first + at) % all.length];

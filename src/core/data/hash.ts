@@ -131,6 +131,11 @@ class RowHash {
         else this.#number(number);
         break;
       }
+      case 'deleted':
+        this.#version(result.version);
+        this.#number(result.count);
+        this.#text(result.next ?? '');
+        break;
       case 'committed':
         this.#number(result.index);
         break;
@@ -287,8 +292,16 @@ let used = slabBytes;
  * only when none of its values is in use.
  */
 export function ownBytes(value: Uint8Array): Uint8Array {
-  const { buffer } = value;
-  if (buffer.byteLength === value.byteLength || slabs.has(buffer)) return value;
+  if (isMostOfBuffer(value) || slabs.has(value.buffer)) return value;
+  return copyBytes(value);
+}
+
+/** A copy of such bytes would free little memory. */
+export function isMostOfBuffer({ buffer, byteLength }: Uint8Array): boolean {
+  return buffer.byteLength - byteLength <= byteLength / 16;
+}
+
+export function copyBytes(value: Uint8Array): Uint8Array {
   if (value.length > sharedBytesMax) return new Uint8Array(value);
   if (used + value.length > slabBytes) {
     slab = new Uint8Array(slabBytes);

@@ -1,7 +1,6 @@
 // Keeps the keys of a partition sorted for scans, and searches and merges such lists.
 
 import { firstWhere } from '../model/binary-search.ts';
-import { compareIds } from '../model/ids.ts';
 
 export interface LiveKeys {
   isLive(key: string): boolean;
@@ -31,6 +30,11 @@ export class KeyOrder {
 
   constructor(live: LiveKeys) {
     this.#live = live;
+  }
+
+  /** True if the next scan has to sort a large share of many keys. */
+  get isStale(): boolean {
+    return this.#notes.length > notesMin + this.#live.liveCount / 8;
   }
 
   /** Notes that the key was added or removed. */
@@ -72,7 +76,7 @@ export class KeyOrder {
    * before the first note stay in place, so a scan that loads its rows page by page takes linear time.
    */
   #mergeNotes(): void {
-    const notes = this.#notes.sort(compareIds);
+    const notes = this.#notes.sort();
     const merged = this.#sorted;
     const old = merged.splice(lowerBound(merged, notes[0] ?? ''));
     let at = 0;

@@ -1,6 +1,7 @@
 // The keys of a partition, with everything that a change of a key affects: its tombstone, the conflicts that
 // it lost, when its value expires, and the changes for watchers.
 
+import { logVector } from '../clocks/vector.ts';
 import {
   type ItemRow,
   type KeyRow,
@@ -11,7 +12,14 @@ import {
   type StoredItems,
 } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
-import { type GroupId, type LogIndex, logIndex, type Timestamp } from '../model/ids.ts';
+import {
+  type GroupId,
+  type LogIndex,
+  logIndex,
+  type Timestamp,
+  type Version,
+} from '../model/ids.ts';
+import type { RangeDelete } from '../model/key-range.ts';
 import { type Bounds, limits, utf8Length } from '../model/limits.ts';
 import type { ScanEntry, Stored, TentativeWrite, WriteOperation } from '../model/operation.ts';
 import { type ChangeMemory, Changes } from './changes.ts';
@@ -31,6 +39,7 @@ import {
 import { PackedItems } from './packed-items.ts';
 import { type KeyView, Pins } from './pins.ts';
 import { decideWrite, Expiries } from './quorum-writes.ts';
+import { startOf } from './ranges.ts';
 import type { ChangedRows, RowsByKind } from './rows.ts';
 import { Tombstones } from './tombstones.ts';
 
@@ -71,6 +80,7 @@ export class Keys implements KeyView {
   readonly pins: Pins = new Pins(this);
   readonly #options: KeysOptions;
   #purgedUpTo = logIndex(0);
+  #logVersion: Version | null = null;
 
   constructor(options: KeysOptions) {
     this.#options = options;
@@ -114,15 +124,28 @@ export class Keys implements KeyView {
     };
   }
 
+  /** See `WriteQuestion`. */
+  logVersion({ index, term }: Position, hlc: Timestamp): Version {
+    if (this.#logVersion?.index !== index || this.#logVersion.hlc !== hlc)
+      this.#logVersion = { index, term, vector: logVector(index), hlc };
+    return this.#logVersion;
+  }
+
   write(execution: Execution): SessionResult {
     const { at, hlc, operation, keepsUnseen } = execution;
     const { group } = this.#options;
     const current = this.get(operation.key);
-    const decision = decideWrite({ group, current, operation, at, hlc, keepsUnseen });
+    const logVersion = this.logVersion(at, hlc);
+    const decision = decideWrite({ group, current, operation, at, hlc, keepsUnseen, logVersion });
     const stored = this.#store(decision, execution);
     const { result } = decision;
     if (stored === null || result.kind !== 'written') return result;
     return result.version === stored.version ? result : { ...result, version: stored.version };
+  }
+
+  delete(key: string, at: Position, hlc: Timestamp): void {
+    const operation = { kind: 'delete', key, ifVersion: null, context: null } as const;
+    this.write({ at, hlc, operation, expiresAt: null, txn: null });
   }
 
   merge(at: Position, write: TentativeWrite, keepsTtl = false): MergeOutcome {
@@ -141,16 +164,14 @@ export class Keys implements KeyView {
   expire(key: string, at: Position, hlc: Timestamp): void {
     const current = this.get(key);
     const [next, ...siblings] = current?.siblings ?? [];
-    const execution = { at, hlc, expiresAt: null, txn: null };
     if (current === null || next === undefined) {
-      const operation = { kind: 'delete', key, ifVersion: null, context: null } as const;
-      this.write({ ...execution, operation });
+      this.delete(key, at, hlc);
       return;
     }
     const version = { ...current.version, index: at.index, term: at.term, hlc: next.hlc };
     const item = { kind: 'item', key, value: next.value, dot: next.dot, version } as const;
     const kept = siblings.length === 0 ? item : { ...item, siblings };
-    this.#store({ item: kept, conflict: null }, execution);
+    this.#store({ item: kept, conflict: null }, { at, expiresAt: null, txn: null });
   }
 
   /** Removes the tombstones whose log index is at most `passed`, and returns how many there were. */
@@ -208,7 +229,10 @@ export class Keys implements KeyView {
 }
 
 /** The expiry time that a write sets. An increment returns undefined, which keeps the key's current one. */
-export function expiryOf(operation: WriteOperation, wallMs = 0): number | null | undefined {
+export function expiryOf(
+  operation: WriteOperation | RangeDelete,
+  wallMs = 0,
+): number | null | undefined {
   if (operation.kind === 'increment') return undefined;
   return timeAfter(operation.kind === 'put' ? (operation.ttlMs ?? 0) : 0, wallMs);
 }
@@ -235,7 +259,7 @@ const packedHeapBytes = 160;
 export class Items implements LiveKeys {
   readonly #rows = new PackedItems();
   readonly #changed = new Set<string>();
-  readonly #order: KeyOrder = new KeyOrder(this);
+  readonly order: KeyOrder = new KeyOrder(this);
   #liveCount = 0;
   #bytes = 0;
   #stored: StoredItems | null = null;
@@ -302,7 +326,7 @@ export class Items implements LiveKeys {
   keysFrom(start: string, count: number): readonly string[] {
     const stored = this.#stored?.keysFrom(start, count);
     if (stored === null) this.#takeRest();
-    const loaded = sliceFrom(this.#order.keys(), start, count);
+    const loaded = sliceFrom(this.order.keys(), start, count);
     return stored?.length ? mergeUnique(loaded, stored).slice(0, count) : loaded;
   }
 
@@ -315,7 +339,7 @@ export class Items implements LiveKeys {
   restore(rows: readonly ItemRow[], stored: StoredItems | null = null): void {
     this.#rows.clear();
     this.#changed.clear();
-    this.#order.clear();
+    this.order.clear();
     this.#liveCount = 0;
     this.#bytes = 0;
     this.#stored = stored;
@@ -368,7 +392,7 @@ export class Items implements LiveKeys {
     this.#bytes += weightOf(after) - weightOf(before);
     if (isLive(after) === wasLive) return;
     this.#liveCount += wasLive ? -1 : 1;
-    this.#order.note(after.key, wasLive);
+    this.order.note(after.key, wasLive);
   }
 }
 
@@ -421,20 +445,18 @@ export function scanPage(
 ): ScanPage {
   const entriesMax = Math.max(1, Math.min(limit, bounds.scanEntriesMax));
   const changed = pending?.keys.filter((key) => isInRange(key, { prefix, after })).sort() ?? [];
-  // Appending a null character gives the lowest key that is greater than `after`.
-  const start = after === null || after < prefix ? prefix : `${after}\0`;
   // Each unmerged write may delete a key, and one more key shows whether another page follows.
-  const candidates = source.keysFrom(start, entriesMax + changed.length + 1);
+  const candidates = source.keysFrom(startOf({ prefix, after }), entriesMax + changed.length + 1);
   const entries: ScanEntry[] = [];
   let bytes = 0;
-  for (const key of mergeUnique(candidates, changed)) {
+  for (const key of changed.length === 0 ? candidates : mergeUnique(candidates, changed)) {
     if (!key.startsWith(prefix)) break;
     const row = (pending ?? source).read(key);
     if (row === null || row.value === null) {
       assert(changed[lowerBound(changed, key)] === key, 'a sorted key is live');
       continue;
     }
-    const entry = { ...row, key, value: row.value };
+    const entry = { key, ...row } as ScanEntry;
     bytes += utf8Length(entry.key) + entry.value.length;
     for (const sibling of row.siblings ?? []) bytes += sibling.length;
     const isFull = entries.length === entriesMax || bytes > bounds.scanBytesMax;

@@ -9,7 +9,7 @@ import { counterOf, isOnlyLog, logVector } from '../clocks/vector.ts';
 import type { ItemRow } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
 import { logIndex, logOrigin, term } from '../model/ids.ts';
-import { ownBytes } from './hash.ts';
+import { copyBytes } from './hash.ts';
 
 const blockBytes = 16_384;
 /** Rows with larger values are not packed, because it would save little. */
@@ -115,7 +115,7 @@ export class PackedItems {
       kind: 'item',
       key,
       // Copy the value, because a slice would keep the whole block in memory.
-      value: ownBytes(value),
+      value: copyBytes(value),
       version: {
         index,
         term: term(view.getUint32(start + offsets.term)),

@@ -41,6 +41,7 @@ import {
   successor,
   type Timestamp,
 } from '../model/ids.ts';
+import type { DeletedRange, RangeDelete } from '../model/key-range.ts';
 import { type Bounds, limits } from '../model/limits.ts';
 import type { PinOperation, PinRef, Stored } from '../model/operation.ts';
 import { listedMax } from '../model/replica-view.ts';
@@ -67,6 +68,7 @@ import {
 } from './merges.ts';
 import type { Pins } from './pins.ts';
 import type { Expiries } from './quorum-writes.ts';
+import { firstKeyOf, selectKeys } from './ranges.ts';
 import {
   type ChangedRows,
   type DataRow,
@@ -313,6 +315,14 @@ export class Partition {
     return scanPage(this.#keys, range, this.#bounds, pending);
   }
 
+  /** Sorts the keys if many have changed, which the next scan would have to do. Returns false if not. */
+  sortIfStale(): boolean {
+    const { order } = this.#keys.items;
+    if (!order.isStale) return false;
+    order.keys();
+    return true;
+  }
+
   get pins(): Pick<Pins, 'count' | 'drop' | 'tick'> {
     return this.#keys.pins;
   }
@@ -394,7 +404,7 @@ export class Partition {
   #executeOnce(at: Position, command: WriteCommand): ApplyResult {
     const { operation, session, options, keepsUnseen } = command;
     const hlc = this.#hlc;
-    const obstacle = this.transactions.admit(operation.key, options?.fence ?? null);
+    const obstacle = this.transactions.admit(firstKeyOf(operation), options?.fence ?? null);
     if (obstacle === 'locked') return locked;
     if (obstacle === 'fenced') {
       const refused = { kind: 'refused', reason: 'fenced', version: null } as const;
@@ -402,9 +412,20 @@ export class Partition {
       return refused;
     }
     const expiresAt = expiryOf(operation, options?.wallMs);
-    const result = this.#keys.write({ at, hlc, operation, expiresAt, txn: null, keepsUnseen });
+    const result =
+      operation.kind === 'delete-range'
+        ? this.#deleteRange(at, operation)
+        : this.#keys.write({ at, hlc, operation, expiresAt, txn: null, keepsUnseen });
     this.#sessions.remember(session, hlc, result);
     return result;
+  }
+
+  #deleteRange(at: Position, range: RangeDelete): DeletedRange {
+    const hlc = this.#hlc;
+    const { keys, next } = selectKeys(range, this.#keys, this.transactions.locks.keys);
+    for (const key of keys) this.#keys.delete(key, at, hlc);
+    const version = this.#keys.logVersion(at, hlc);
+    return { kind: 'deleted', version, count: keys.length, next };
   }
 
   #applyMerge(at: Position, { write, keepsTtl }: MergeCommand): ApplyResult {

@@ -3,7 +3,7 @@
 // older one would not be linearizable. The context only decides whether the replaced value is
 // recorded as a conflict or, with the policy `siblings`, whether the write is refused.
 
-import { covers, emptyVector, merge, withDot } from '../clocks/vector.ts';
+import { covers, emptyVector, isOnlyLog, merge, withDot } from '../clocks/vector.ts';
 import {
   type ExpiryRow,
   type ItemRow,
@@ -39,6 +39,8 @@ interface WriteQuestion {
   readonly hlc: Timestamp;
   /** See `WriteCommand`. */
   readonly keepsUnseen?: boolean | undefined;
+  /** The version of a key that only the log has written. All keys of an entry share it, to save memory. */
+  readonly logVersion?: Version | undefined;
 }
 
 interface WriteDecision {
@@ -76,8 +78,15 @@ function decidePutOrDelete(question: WriteQuestion, operation: PutOrDelete): Wri
   const unseen = context === null ? undefined : versionsOf(current).find(isUnseenBy(context));
   if (question.keepsUnseen && unseen !== undefined && unseen.value !== null)
     return refused('condition-failed', found);
+  const { result, item } = written({
+    question,
+    value,
+    context: context ?? emptyVector,
+    number: null,
+  });
   return {
-    ...written({ question, value, context: context ?? emptyVector, number: null }),
+    result,
+    item,
     conflict: unseen === undefined ? null : overwritten(question, unseen, value),
   };
 }
@@ -104,7 +113,10 @@ function written(options: {
   const { current, operation, at, hlc } = question;
   const seen = merge(current?.version.vector ?? emptyVector, options.context);
   const vector = withDot(seen, { origin: logOrigin, counter: at.index });
-  const version: Version = { index: at.index, term: at.term, vector, hlc };
+  const version: Version =
+    question.logVersion !== undefined && isOnlyLog(vector)
+      ? question.logVersion
+      : { index: at.index, term: at.term, vector, hlc };
   return {
     result: { kind: 'written', version, number },
     item: { kind: 'item', key: operation.key, value, version, dot: null },

@@ -132,7 +132,8 @@ function itemBytes(item: ItemRow): number {
 export function sessionResultBytes(result: SessionResult): number {
   const version = 'version' in result ? result.version : null;
   const cause = result.kind === 'aborted' ? utf8Length(result.why.name) : 0;
-  return resultBytes + cause + (version === null ? 0 : versionBytes(version));
+  const next = result.kind === 'deleted' ? utf8Length(result.next ?? '') : 0;
+  return resultBytes + cause + next + (version === null ? 0 : versionBytes(version));
 }
 
 function rowBytes(row: DataRow): number {

@@ -219,13 +219,15 @@ export class Transactions {
   }
 
   #write({ txn, part, wallMs }: Proposal, at: Position, hlc: Timestamp): void {
+    const name = transactionName(txn);
     for (const { key, value, ttlMs, expiresAt: exact } of part.writes) {
+      // These writes need no condition or context, because the reads were already validated.
       const operation =
         value === null
-          ? ({ kind: 'delete', key, ...unconditional } as const)
-          : ({ kind: 'put', key, value, ...unconditional } as const);
+          ? ({ kind: 'delete', key, ifVersion: null, context: null } as const)
+          : ({ kind: 'put', key, value, ifVersion: null, context: null } as const);
       const expiresAt = exact ?? (ttlMs === null ? undefined : timeAfter(ttlMs, wallMs));
-      this.#options.keys.write({ at, hlc, operation, expiresAt, txn: transactionName(txn) });
+      this.#options.keys.write({ at, hlc, operation, expiresAt, txn: name });
     }
   }
 
@@ -302,8 +304,6 @@ export class Transactions {
 }
 
 const overloaded = because('overloaded');
-/** The writes of a transaction need no condition or context, because its reads were already validated. */
-const unconditional = { ifVersion: null, context: null } as const;
 
 /**
  * The reason for voting no when the client's session already has a result for this transaction, or has
@@ -333,6 +333,10 @@ class Locks {
 
   get isEmpty(): boolean {
     return this.table.count === 0;
+  }
+
+  get keys(): readonly string[] {
+    return [...this.#writers.keys(), ...this.#readers.keys()];
   }
 
   isLocked(key: string): boolean {

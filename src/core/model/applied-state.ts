@@ -15,6 +15,7 @@ import type {
   Timestamp,
   Version,
 } from './ids.ts';
+import type { DeletedRange } from './key-range.ts';
 import type { LockHolder, SessionRef } from './operation.ts';
 import type { Batch, Checkpoint, Digest, PbftVote, Signed } from './statement.ts';
 import type { AbortCause, Part } from './transaction.ts';
@@ -55,6 +56,7 @@ export interface KeyRow extends ItemRow {
 /** The stored result of a write, so that a retry gets the same response. */
 export type SessionResult =
   | { readonly kind: 'written'; readonly version: Version; readonly number: number | null }
+  | DeletedRange
   | {
       readonly kind: 'refused';
       readonly reason: 'condition-failed' | 'not-a-number' | 'fenced';

@@ -3,6 +3,7 @@
 
 import type { DepartureKind, Member } from './control-row.ts';
 import type { GroupId, Incarnation, LogIndex, NodeId, StorageId, Timestamp } from './ids.ts';
+import type { RangeDelete } from './key-range.ts';
 import type { SessionRef, TentativeWrite, WriteOperation } from './operation.ts';
 import {
   type AbortCause,
@@ -17,7 +18,7 @@ import {
  */
 export interface WriteCommand {
   readonly kind: 'write';
-  readonly operation: WriteOperation;
+  readonly operation: WriteOperation | RangeDelete;
   readonly session: SessionRef;
   readonly hlc: Timestamp;
   /** Only for writes that have a fence or expire. */
@@ -252,6 +253,8 @@ export function commandSize(command: Command): number {
   switch (command.kind) {
     case 'write': {
       const { operation } = command;
+      if (operation.kind === 'delete-range')
+        return overheadBytes + operation.prefix.length + operation.from.length;
       const valueBytes = operation.kind === 'put' ? operation.value.length : 0;
       return overheadBytes + operation.key.length + valueBytes;
     }

@@ -91,6 +91,8 @@ export const features = {
   mergedExpiry: 7,
   /** One message confirms the leadership of many partitions. */
   sharedReads: 7,
+  /** One log entry deletes many keys of a range. */
+  rangeDeletes: 7,
 } as const;
 
 export type Feature = keyof typeof features;

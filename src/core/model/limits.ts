@@ -227,6 +227,11 @@ export const limits = {
   /** The maximum number of entries and bytes in one page of a scan. */
   scanEntriesMax: 1000,
   scanBytesMax: 1 << 20,
+  /**
+   * A log entry stops deleting a range once its keys have this length, so that it displaces few of the
+   * changes for watchers. Replicas would differ if their versions had different values.
+   */
+  deletedKeysLengthMax: 64 << 10,
   /** The maximum number of snapshots that read a replica at once. Beyond it, the oldest starts again. */
   pinsMax: 32,
   /** A pin that nobody reads for five minutes is dropped, because its client has probably died. */

@@ -12,6 +12,7 @@ import type {
   Version,
   VersionVector,
 } from './ids.ts';
+import type { DeletedRange, RangeDelete } from './key-range.ts';
 import { utf8Length } from './limits.ts';
 import type { Excerpt, ReplicaView } from './replica-view.ts';
 import type { NodeStatus, ReplicaHash } from './status.ts';
@@ -179,6 +180,7 @@ export type AdminOperation =
 
 export type Operation =
   | WriteOperation
+  | RangeDelete
   | ReadOperation
   | TransactOperation
   | WatchOperation
@@ -196,6 +198,7 @@ const families = {
   put: 'write',
   delete: 'write',
   increment: 'write',
+  'delete-range': 'range',
   get: 'read',
   scan: 'read',
   pin: 'read',
@@ -361,6 +364,7 @@ export type Result =
       readonly number: number | null;
       readonly via: NodeId;
     }
+  | DeletedRange
   | {
       readonly kind: 'read';
       /** null when the key does not exist. */

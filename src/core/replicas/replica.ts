@@ -20,7 +20,7 @@ import {
 } from '../model/ids.ts';
 import type { ProposeResult } from '../raft/contract.ts';
 import type { Raft } from '../raft/raft.ts';
-import { UndecidedEntries } from './undecided-entries.ts';
+import { type ReadKeys, UndecidedEntries } from './undecided-entries.ts';
 
 export type StateMachine =
   | { readonly kind: 'data'; readonly partition: Partition; readonly journal: Journal }
@@ -159,9 +159,9 @@ export class Replica {
     return isWaiting && votersOf(this.#point.configuration).includes(self);
   }
 
-  /** True if the state may lack a write of such a key that this replica had applied before its restart. */
-  isUndecided(matches: (key: string) => boolean): boolean {
-    return this.#undecided?.affect(matches, this.appliedIndex) ?? false;
+  /** True if the state may lack a write of these keys that this replica had applied before its restart. */
+  isUndecided(read: ReadKeys): boolean {
+    return this.#undecided?.affect(read, this.appliedIndex) ?? false;
   }
 
   /**

@@ -3,9 +3,12 @@
 // been committed. Only a leader can tell, so until then a read at `one` can neither use nor ignore them.
 
 import type { Journal } from '../data/journal.ts';
+import { isInRange, type ScanRange } from '../data/keys.ts';
 import type { Partition } from '../data/partition.ts';
+import { contains } from '../data/ranges.ts';
 import type { Command } from '../model/command.ts';
 import type { Entry } from '../model/configuration.ts';
+import type { KeyRange } from '../model/key-range.ts';
 import { dotKey } from '../model/records.ts';
 import { transactionName } from '../model/transaction.ts';
 import type { Raft } from '../raft/raft.ts';
@@ -15,8 +18,12 @@ interface PartitionState {
   readonly journal: Journal;
 }
 
-/** An entry of the recovered log, and one of the keys that it may change. */
-type KeyChange = Pick<Entry, 'index' | 'term'> & { readonly key: string };
+/** What a get or a scan reads. */
+export type ReadKeys = { readonly key: string } | Omit<ScanRange, 'limit'>;
+type WrittenKeys = { readonly key: string } | KeyRange;
+
+/** An entry of the recovered log, and a key or range that it may change. */
+type KeyChange = Pick<Entry, 'index' | 'term'> & { readonly written: WrittenKeys };
 
 export class UndecidedEntries {
   readonly #log: Pick<Raft, 'termAt'>;
@@ -32,26 +39,33 @@ export class UndecidedEntries {
       if (payload.kind !== 'command') return [];
       const { command } = payload;
       if (command.kind === 'merge' && pending.has(dotKey(command.write.dot))) return [];
-      return listWrites(command, state.partition).map(({ key }) => ({ index, term, key }));
+      return listWrites(command, state.partition).map((written) => ({ index, term, written }));
     });
   }
 
   /**
-   * True if an undecided entry may change a key that `matches`. An entry is decided once it is applied, or
+   * True if an undecided entry may change what is read. An entry is decided once it is applied, or
    * once a leader has removed it from the log.
    */
-  affect(matches: (key: string) => boolean, appliedIndex: number): boolean {
+  affect(read: ReadKeys, appliedIndex: number): boolean {
     const last = this.#changes.at(-1);
     if (last === undefined) return false;
     if (last.index <= appliedIndex) this.#changes = [];
     return this.#changes.some(
-      ({ index, term, key }) =>
-        index > appliedIndex && matches(key) && this.#log.termAt(index) === term,
+      ({ index, term, written }) =>
+        index > appliedIndex && mayOverlap(read, written) && this.#log.termAt(index) === term,
     );
   }
 }
 
-function listWrites(command: Command, partition: Partition): readonly { readonly key: string }[] {
+function mayOverlap(read: ReadKeys, written: WrittenKeys): boolean {
+  if ('key' in written)
+    return 'key' in read ? read.key === written.key : isInRange(written.key, read);
+  if ('key' in read) return contains(written, read.key);
+  return read.prefix.startsWith(written.prefix) || written.prefix.startsWith(read.prefix);
+}
+
+function listWrites(command: Command, partition: Partition): readonly WrittenKeys[] {
   switch (command.kind) {
     case 'write':
       return [command.operation];

@@ -8,6 +8,7 @@ import type { ItemRow } from '../model/applied-state.ts';
 import type { DataCommand } from '../model/command.ts';
 import { type Configuration, type LogStart, membersOf, votersOf } from '../model/configuration.ts';
 import { logIndex, type NodeId } from '../model/ids.ts';
+import type { KeyRange } from '../model/key-range.ts';
 import type { ScanEntry } from '../model/operation.ts';
 import type { RecoveredGroup } from '../model/records.ts';
 
@@ -16,12 +17,28 @@ export interface SurvivingReplica
   extends Pick<RecoveredGroup, 'group' | 'point' | 'rows' | 'start' | 'entries' | 'tentative'> {
   readonly node: NodeId;
   readonly tombstones: readonly ItemRow[];
+  /** The stored keys in the ranges of `listDeletedRanges`, sorted. */
+  readonly rangeKeys: readonly string[];
   /** Reads the stored row of a key. Null if the key has no value there. */
   find(key: string): ItemRow | null;
 }
 
 export function endOfLog({ entries, start }: SurvivingReplica): LogStart {
   return entries.at(-1) ?? start;
+}
+
+/** The ranges that the entries after the stored state delete from. Such an entry does not name its keys. */
+export function listDeletedRanges({
+  entries,
+  point,
+}: Pick<SurvivingReplica, 'entries' | 'point'>): KeyRange[] {
+  return entries.flatMap(({ index, payload }) => {
+    if (index <= (point?.index ?? 0) || payload.kind !== 'command') return [];
+    const { command } = payload;
+    return command.kind === 'write' && command.operation.kind === 'delete-range'
+      ? [command.operation]
+      : [];
+  });
 }
 
 /** The time of the newest write on this replica, by the clock of the cluster; 0 if it has none. */
@@ -41,12 +58,15 @@ export class RescuedPartition {
   readonly state: Partition;
   /** The keys that `state` has asked for. Their rows on the disk may be out of date. */
   readonly #loaded = new Set<string>();
+  /** Emptied once the log is applied, so that `loadedEntries` loads none of them. */
+  #rangeKeys: readonly string[];
   #voters: readonly NodeId[] = [];
   #end: LogStart;
 
   constructor(replica: SurvivingReplica, resolver: Resolver, initialVoters: readonly NodeId[]) {
     const { group, rows, point, tombstones } = replica;
     this.replica = replica;
+    this.#rangeKeys = replica.rangeKeys;
     this.#end = endOfLog(replica);
     this.state = new Partition({ group, resolver });
     const take = (key: string) => this.#load(key);
@@ -57,7 +77,8 @@ export class RescuedPartition {
       takeTombstones: () => tombstones,
       keyBytes: 0,
       takeRest: () => [],
-      keysFrom: () => [],
+      keysFrom: (start: string, count: number) =>
+        this.#rangeKeys.filter((key) => key >= start && !this.#loaded.has(key)).slice(0, count),
     };
     this.state.restore(rows, { changed: false, stored });
     // A stored row lacks its siblings, so such keys must be read through the state machine.
@@ -81,6 +102,7 @@ export class RescuedPartition {
       const result = applyToPartition(this.state, entry);
       if (result !== null) onApplied(result);
     }
+    this.#rangeKeys = [];
   }
 
   /** Applies a command after the end of the log, as a new leader would. */

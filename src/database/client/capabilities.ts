@@ -59,6 +59,7 @@ const missing = {
     servers: [unknownProtocol, 'add a client adapter with a register (docs/guide/adapters.md)'],
   },
   transactions: { pbft: 'transactions' },
+  'range deletes': { pbft: 'deleting a range at once' },
   watching: { pbft: 'watching keys' },
   conflicts: { pbft: 'conflicts, because it orders all writes' },
   siblings: { pbft: 'concurrent values', etcd: 'concurrent values' },
@@ -176,6 +177,7 @@ export function capabilityFor(fault: string): Capability {
 
 const capabilities: Readonly<Partial<Record<Operation['kind'], Capability>>> = {
   transact: 'transactions',
+  'delete-range': 'range deletes',
   watch: 'watching',
   conflicts: 'conflicts',
   'lease-begin': 'locks',

@@ -85,9 +85,20 @@ import {
 import type { RoutingTable } from './dispatch/routing.ts';
 import { withJson } from './json-values.ts';
 import { LeasedLocks } from './operations/leased-locks.ts';
-import { mergePartitions, type Page, type PageQuery } from './operations/merged-scan.ts';
+import {
+  fetchFirstPages,
+  type MergeOptions,
+  mergePartitions,
+  type Page,
+  type PageQuery,
+} from './operations/merged-scan.ts';
 import { MonotonicReads, readMs, scanAtOneMs } from './operations/monotonic-reads.ts';
 import { OptimisticTransactions } from './operations/optimistic-transactions.ts';
+import {
+  deletedKeysMax,
+  deleteInPartitions,
+  type RangeOptions,
+} from './operations/range-deletes.ts';
 import { type FetchPage, readSnapshot, type SnapshotOptions } from './operations/snapshots.ts';
 import { Watch } from './operations/watch.ts';
 import type { ClientPlatform } from './platform/platform.ts';
@@ -184,11 +195,7 @@ export class Database implements Db {
   }
 
   scan(options: ScanOptions = {}): AsyncGenerator<Entry, void, undefined> {
-    const undecided = new Set<GroupId>();
-    const fetchPage = (query: PageQuery) => this.#fetchPage(query, options, undecided);
-    const { consistency = 'quorum', via, fence } = options;
-    const isShared = consistency === 'quorum' && via === undefined && fence === undefined;
-    return scanOf(this.#scan(options, fetchPage, isShared));
+    return scanOf(this.#scan(options));
   }
 
   /** Lets `read` scan one point in time (`readSnapshot`). This is for commands, and not part of `Db`. */
@@ -197,30 +204,49 @@ export class Database implements Db {
     read: (view: Pick<Db, 'scan'>) => Promise<void>,
   ): Promise<string | null> {
     const name = `${this.#requests.platform.uniqueId()}/${++this.#snapshots}`;
-    return readSnapshot(this.#requests, { ...options, name }, (fetchPage) =>
-      read({ scan: (range = {}) => scanOf(this.#scan(range, fetchPage, false)) }),
+    return readSnapshot(this.#requests, { ...options, name }, (fetchPinned) =>
+      read({ scan: (range = {}) => scanOf(this.#scan(range, fetchPinned)) }),
     );
   }
 
-  /** `isShared`: a node can answer for all partitions that it leads. */
-  async *#scan(
-    options: ScanOptions,
-    fetch: FetchPage,
-    isShared: boolean,
-  ): AsyncGenerator<PagedEntry[]> {
-    const limit = checkLimit(options);
-    const { after = null } = options;
-    if (after !== null) checkKey(after);
-    checkPrefix(options.prefix);
-    const groups = await this.#requests.allPartitions();
-    const partitions = isShared
-      ? [...this.#requests.byLeader(groups).values()]
-      : groups.map((group) => [group]);
-    const pageEntriesMax = this.#options.scanEntriesMax;
-    const fetchPage = (query: PageQuery) => fetch(query, options.prefix ?? '');
-    const nextTurn = () => new Promise<void>((done) => this.#requests.platform.nextTurn(done));
-    const merging = { partitions, after, limit, pageEntriesMax, fetchPage, nextTurn };
+  /** For commands too. A scan comes first, so that partitions without such keys get no log entry. */
+  async deleteRange(options: RangeOptions): Promise<void> {
+    const { before } = options;
+    const pages = await fetchFirstPages(await this.#prepareScan({ ...options, limit: 1 }));
+    const groups = pages.flatMap(({ group, entries, next }) => {
+      const first = entries[0]?.key ?? next;
+      return first === null || (before !== undefined && first >= before) ? [] : [group];
+    });
+    const limit = Math.min(this.#options.scanEntriesMax, deletedKeysMax);
+    await deleteInPartitions(this.#requests, groups, { ...options, limit });
+  }
+
+  async *#scan(options: ScanOptions, fetchPinned?: FetchPage): AsyncGenerator<PagedEntry[]> {
+    const merging = await this.#prepareScan(options, fetchPinned);
     for await (const page of mergePartitions(merging)) yield page.map(toEntry);
+  }
+
+  async #prepareScan(options: ScanOptions, fetchPinned?: FetchPage): Promise<MergeOptions> {
+    const limit = checkLimit(options);
+    const { prefix = '', after = null, consistency = 'quorum', via, fence } = options;
+    if (after !== null) checkKey(after);
+    checkPrefix(prefix);
+    const groups = await this.#requests.allPartitions();
+    // For other scans, a node cannot answer for all partitions that it leads.
+    const isShared =
+      !fetchPinned && consistency === 'quorum' && via === undefined && fence === undefined;
+    const undecided = new Set<GroupId>();
+    return {
+      partitions: isShared
+        ? [...this.#requests.byLeader(groups).values()]
+        : groups.map((group) => [group]),
+      after,
+      limit,
+      pageEntriesMax: this.#options.scanEntriesMax,
+      fetchPage: (query) =>
+        fetchPinned?.(query, prefix) ?? this.#fetchPage(query, options, undecided),
+      nextTurn: () => new Promise((done) => this.#requests.platform.nextTurn(done)),
+    };
   }
 
   transaction<Result>(

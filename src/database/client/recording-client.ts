@@ -21,6 +21,7 @@ import type {
 } from './api.ts';
 import { textOf } from './dispatch/requests.ts';
 import { encodeIfValid } from './json-values.ts';
+import type { RangeDeleter } from './operations/range-deletes.ts';
 import type { OpenTransaction } from './operations/transaction-attempt.ts';
 
 /** What a call did to one key. Values are text; see `recordedValue`. */
@@ -38,6 +39,8 @@ export interface KeyAccess {
   readonly ttlMs?: number | 'keep' | undefined;
   /** Why nothing about this key can be checked. */
   readonly excluded?: string | undefined;
+  /** True if `key` is a prefix, all of whose keys are excluded. */
+  readonly isPrefix?: boolean;
 }
 
 /** A line of the file. It replaces an earlier one with the same `client` and `id`. */
@@ -114,13 +117,16 @@ interface RecorderOptions {
 /** Calls of these methods are tracked even while recording is off, because it may start during the call. */
 const writingMethods: readonly PropertyKey[] = ['put', 'del', 'incr', 'batch', 'transaction'];
 
-export function recordedDb(db: Db, { client, write, isOn = () => true }: RecorderOptions): Db {
-  const recorded = recordedMethods(
-    db,
-    (f, options) => new CallRecord({ client, write, isOn, f, options }),
-  );
+export function recordedDb(
+  db: Db & Partial<RangeDeleter>,
+  { client, write, isOn = () => true }: RecorderOptions,
+): Db {
+  const begin: Begin = (f, options) => new CallRecord({ client, write, isOn, f, options });
+  const recorded = recordedMethods(db, begin);
   return new Proxy(db, {
     get(target, property) {
+      // A recording needs the keys, so without this method they are deleted one by one.
+      if (property === 'deleteRange') return isOn() ? undefined : trackedRangeDelete(db, begin);
       if (writingMethods.includes(property) || (Object.hasOwn(recorded, property) && isOn()))
         return recorded[property as keyof Db];
       const value: unknown = Reflect.get(target, property);
@@ -269,12 +275,14 @@ function recordedMethods(db: Db, begin: Begin): Partial<Db> {
         ),
     scan: (options) => recordedScan(db, options, begin),
     batch(operations, options) {
-      const asked = Array.isArray(operations) ? operations.flatMap(accessOfBatch) : [];
+      let accesses: readonly KeyAccess[] | undefined;
+      const asked = () =>
+        (accesses ??= Array.isArray(operations) ? operations.flatMap(accessOfBatch) : []);
       return begin('txn')
-        .send(() => asked)
+        .send(asked)
         .observe(
           () => db.batch(operations, options),
-          ({ values }) => [...values.map((each) => readOf(each.key, each)), ...asked],
+          ({ values }) => [...values.map((each) => readOf(each.key, each)), ...asked()],
         );
     },
     transaction: (callback, options) =>
@@ -285,6 +293,26 @@ function recordedMethods(db: Db, begin: Begin): Partial<Db> {
       begin('watch').end('ok');
       return db.watch(options);
     },
+  };
+}
+
+/** If a recording starts during the delete, it cannot tell which keys were deleted when. */
+function trackedRangeDelete(
+  db: Partial<RangeDeleter>,
+  begin: Begin,
+): RangeDeleter['deleteRange'] | undefined {
+  const deleteRange = db.deleteRange?.bind(db);
+  if (deleteRange === undefined) return undefined;
+  return (options) => {
+    const record = begin('write');
+    const excluded = 'keys of a bulk delete that began before the recording';
+    const exclude = () =>
+      record.send(() => [{ key: options.prefix ?? '', isPrefix: true, excluded }]);
+    const onDeleted = (count: number) => {
+      exclude();
+      options.onDeleted(count);
+    };
+    return deleteRange({ ...options, onDeleted }).finally(exclude);
   };
 }
 

@@ -102,6 +102,8 @@ class EtcdEngine implements Engine {
       case 'put':
       case 'delete':
         return this.#keys.write(call, operation);
+      case 'delete-range':
+        return this.#keys.deleteRange(call, operation);
       case 'increment':
         return this.#keys.increment(call, operation);
       case 'scan':

@@ -1,6 +1,7 @@
 // Reads and writes of single keys, scans, and transactions.
 
 import { logIndex, type NodeId, type Version } from '../../core/model/ids.ts';
+import type { RangeDelete } from '../../core/model/key-range.ts';
 import type {
   ReadOperation,
   Stored,
@@ -23,7 +24,15 @@ import {
 import { hasReason, refusal } from './rpc-failures.ts';
 import type { EtcdCall, Servers } from './servers.ts';
 import { type Aborted, EtcdTransaction } from './txn.ts';
-import { bytesOf, endOfPrefix, isReserved, keyText, missingAt, versionOf } from './values.ts';
+import {
+  bytesOf,
+  endOfPrefix,
+  isReserved,
+  keyText,
+  missingAt,
+  rangeWithoutLocks,
+  versionOf,
+} from './values.ts';
 
 type Of<Kind> = Extract<ReadOperation | WriteOperation, { readonly kind: Kind }>;
 
@@ -35,6 +44,8 @@ interface Found {
 }
 
 const wholeNumber = /^-?\d+$/;
+/** etcd times out on a very large delete, but counts all remaining keys of the range for each page. */
+const deletedKeysMax = 10_000;
 
 export class KeyOperations {
   readonly #servers: Servers;
@@ -62,6 +73,19 @@ export class KeyOperations {
     if (done.why !== null) throw refusedBy(call, done);
     const { version, via } = done;
     return { kind: 'written', version, acks: [], number: null, via };
+  }
+
+  async deleteRange(call: EtcdCall, operation: RangeDelete): Promise<Success> {
+    const { rest, ...range } = rangeWithoutLocks(operation);
+    const page = await this.#page(call, { ...range, keysOnly: true }, deletedKeysMax);
+    const { kvs, more } = textKeysOf(page);
+    const [first, last] = [kvs[0], kvs.at(-1)].map((each) => each && keyText(each.key));
+    if (first === undefined)
+      return { kind: 'deleted', version: missingAt(page.header), count: 0, next: rest };
+    const end = `${last}\0`;
+    const done = await new EtcdTransaction(this.#servers, call).delete(first, end).commit();
+    if (done.why !== null) throw refusedBy(call, done);
+    return { kind: 'deleted', version: done.version, count: done.deleted, next: more ? end : rest };
   }
 
   /** Increments with compare-and-swap, and retries if another client changed the key in between. */
@@ -126,11 +150,7 @@ export class KeyOperations {
   }
 
   /** Reads one page of a scan, with fewer keys if their values are too large for one response. */
-  async #page(
-    call: EtcdCall,
-    range: Pick<RangeRequest, 'key' | 'rangeEnd' | 'revision'>,
-    limit: number,
-  ): Promise<RangeResponse> {
+  async #page(call: EtcdCall, range: Partial<RangeRequest>, limit: number): Promise<RangeResponse> {
     const isLocal = call.consistency === 'one';
     const request = RangeRequest.fromPartial({
       ...range,

@@ -52,6 +52,11 @@ export interface PutRequest {
 
 export interface DeleteRangeRequest {
   key: Buffer;
+  rangeEnd: Buffer;
+}
+
+export interface DeleteRangeResponse {
+  deleted: bigint;
 }
 
 export interface RequestOp {
@@ -62,7 +67,10 @@ export interface RequestOp {
 }
 
 export interface ResponseOp {
-  response: { $case: "responseRange"; value: RangeResponse } | undefined;
+  response: { $case: "responseRange"; value: RangeResponse } | {
+    $case: "responseDeleteRange";
+    value: DeleteRangeResponse;
+  } | undefined;
 }
 
 export interface Compare {
@@ -772,13 +780,16 @@ export const PutRequest: MessageFns<PutRequest> = {
 };
 
 function createBaseDeleteRangeRequest(): DeleteRangeRequest {
-  return { key: Buffer.alloc(0) };
+  return { key: Buffer.alloc(0), rangeEnd: Buffer.alloc(0) };
 }
 
 export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
   encode(message: DeleteRangeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.key.length !== 0) {
       writer.uint32(10).bytes(message.key);
+    }
+    if (message.rangeEnd.length !== 0) {
+      writer.uint32(18).bytes(message.rangeEnd);
     }
     return writer;
   },
@@ -804,6 +815,14 @@ export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
             message.key = Buffer.from(reader.bytes());
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.rangeEnd = Buffer.from(reader.bytes());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -822,6 +841,65 @@ export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
   fromPartial(object: DeepPartial<DeleteRangeRequest>): DeleteRangeRequest {
     const message = createBaseDeleteRangeRequest();
     message.key = object.key ?? Buffer.alloc(0);
+    message.rangeEnd = object.rangeEnd ?? Buffer.alloc(0);
+    return message;
+  },
+};
+
+function createBaseDeleteRangeResponse(): DeleteRangeResponse {
+  return { deleted: 0n };
+}
+
+export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
+  encode(message: DeleteRangeResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.deleted !== 0n) {
+      if (BigInt.asIntN(64, message.deleted) !== message.deleted) {
+        throw new globalThis.Error("value provided for field message.deleted of type int64 too large");
+      }
+      writer.uint32(16).int64(message.deleted);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteRangeResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteRangeResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.deleted = reader.int64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteRangeResponse>): DeleteRangeResponse {
+    return DeleteRangeResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteRangeResponse>): DeleteRangeResponse {
+    const message = createBaseDeleteRangeResponse();
+    message.deleted = (object.deleted !== undefined && object.deleted !== null) ? BigInt(object.deleted) : 0n;
     return message;
   },
 };
@@ -940,6 +1018,9 @@ export const ResponseOp: MessageFns<ResponseOp> = {
       case "responseRange":
         RangeResponse.encode(message.response.value, writer.uint32(10).fork()).join();
         break;
+      case "responseDeleteRange":
+        DeleteRangeResponse.encode(message.response.value, writer.uint32(26).fork()).join();
+        break;
     }
     return writer;
   },
@@ -965,6 +1046,17 @@ export const ResponseOp: MessageFns<ResponseOp> = {
             message.response = { $case: "responseRange", value: RangeResponse.decode(reader, reader.uint32()) };
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.response = {
+              $case: "responseDeleteRange",
+              value: DeleteRangeResponse.decode(reader, reader.uint32()),
+            };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -986,6 +1078,15 @@ export const ResponseOp: MessageFns<ResponseOp> = {
       case "responseRange": {
         if (object.response?.value !== undefined && object.response?.value !== null) {
           message.response = { $case: "responseRange", value: RangeResponse.fromPartial(object.response.value) };
+        }
+        break;
+      }
+      case "responseDeleteRange": {
+        if (object.response?.value !== undefined && object.response?.value !== null) {
+          message.response = {
+            $case: "responseDeleteRange",
+            value: DeleteRangeResponse.fromPartial(object.response.value),
+          };
         }
         break;
       }

@@ -38,6 +38,7 @@ interface Committed {
   readonly via: NodeId;
   /** The keys that were read and exist. */
   readonly values: ReadonlyMap<string, KeyValue>;
+  readonly deleted: number;
 }
 
 export interface Aborted {
@@ -94,9 +95,11 @@ export class EtcdTransaction {
     this.put(key, value, BigInt(lease));
   }
 
-  delete(key: string): this {
+  /** With `before`, it also deletes the following keys below that one. */
+  delete(key: string, before = ''): this {
     this.#isWrite = true;
-    return this.#add({ $case: 'requestDeleteRange', value: { key: bytesOf(key) } });
+    const value = { key: bytesOf(key), rangeEnd: bytesOf(before) };
+    return this.#add({ $case: 'requestDeleteRange', value });
   }
 
   /** `isRepeatable`: a second execution does no harm. */
@@ -125,7 +128,13 @@ export class EtcdTransaction {
       return this.#abortedBy(found);
     }
     const { revision = 0n } = response.header ?? {};
-    return { why: null, version: versionAt(revision), via, values: found };
+    return {
+      why: null,
+      version: versionAt(revision),
+      via,
+      values: found,
+      deleted: countDeleted(response),
+    };
   }
 
   /**
@@ -167,8 +176,17 @@ function rangeOf(key: string): RangeRequest {
   return RangeRequest.fromPartial({ key: bytesOf(key) });
 }
 
+function countDeleted({ responses }: TxnResponse): number {
+  let count = 0;
+  for (const { response } of responses)
+    if (response?.$case === 'responseDeleteRange') count += Number(response.value.deleted);
+  return count;
+}
+
 function valuesIn({ responses }: TxnResponse): ReadonlyMap<string, KeyValue> {
-  const found = responses.flatMap(({ response }) => response?.value.kvs ?? []);
+  const found = responses.flatMap(({ response }) =>
+    response?.$case === 'responseRange' ? response.value.kvs : [],
+  );
   return new Map(found.map((each) => [each.key.toString(), each]));
 }
 

@@ -8,6 +8,7 @@ import {
   type Version,
   zeroTimestamp,
 } from '../../core/model/ids.ts';
+import type { KeyRange } from '../../core/model/key-range.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { textOf } from '../client/dispatch/requests.ts';
 import type { KeyValue, ResponseHeader } from './rpc.ts';
@@ -47,6 +48,17 @@ export function endOfPrefix(prefix: string): Buffer {
   if (last < 0) return Buffer.of(0);
   end[last] = (end[last] ?? 0) + 1;
   return end;
+}
+
+/** The first part of a range that cannot contain locks, and the key at which the rest begins, if any. */
+export function rangeWithoutLocks({ prefix, from, before }: KeyRange) {
+  const key = isReserved(from) ? lockRange.rangeEnd : bytesOf(from || '\0');
+  const hasLocks =
+    from < lockPrefix && lockPrefix.startsWith(prefix) && (before === null || before > lockPrefix);
+  if (hasLocks) return { key, rangeEnd: lockRange.key, rest: lockPrefix };
+  const end = endOfPrefix(prefix);
+  const isCut = before !== null && (prefix === '' || bytesOf(before).compare(end) < 0);
+  return { key, rangeEnd: isCut ? bytesOf(before) : end, rest: null };
 }
 
 /** The version of a missing key. It has index 0, but still shows the revision of the response. */

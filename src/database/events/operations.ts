@@ -195,7 +195,8 @@ export function keysOfOperation(operation: Operation): readonly string[] {
 }
 
 export function keysOf({ reads, writes }: Part): readonly string[] {
-  return [...new Set([...reads, ...writes].map(({ key }) => key))].slice(0, keysMax);
+  const first = [...reads.slice(0, keysMax), ...writes.slice(0, keysMax)];
+  return [...new Set(first.map(({ key }) => key))].slice(0, keysMax);
 }
 
 /**

@@ -382,7 +382,12 @@ function factsOfCommand(command: Command): EntryFacts {
   switch (command.kind) {
     case 'write': {
       const { operation, session } = command;
-      return { ...facts, what: operation.kind, keys: [operation.key], client: session.clientId };
+      return {
+        ...facts,
+        what: operation.kind,
+        keys: keysOfOperation(operation),
+        client: session.clientId,
+      };
     }
     case 'merge':
       return { ...facts, keys: [command.write.key] };

@@ -124,6 +124,7 @@ function pbftBytes(message: PbftMessage): number {
 function resultBytes(result: Result): number {
   if (result.kind === 'read') return 96 + (result.value?.length ?? 0) + siblingBytes([result]);
   if (result.kind === 'conflicts' && result.conflicts.length > 0) return limits.scanBytesMax;
+  if (result.kind === 'deleted') return 128 + (result.next?.length ?? 0);
   if (result.kind === 'records') return 128 + result.records.text.length;
   if (result.kind === 'scanned')
     return [result, ...(result.others ?? [])].reduce(

@@ -117,6 +117,8 @@ function limitGarbage(): void {
   setFlagsFromString('--semi-space-growth-factor=8');
   // Collecting young objects with several threads takes more processor time, which the other nodes need.
   setFlagsFromString('--no-parallel-scavenge');
+  // Otherwise every 32 MiB of buffers cause a full collection, and large values fill that in a few puts.
+  setFlagsFromString('--external-memory-accounted-in-global-limit');
   setFlagsFromString('--heap-growing-percent=100');
   const timer = setInterval(() => {
     if (getHeapStatistics().used_heap_size < largeHeapBytes) return;

@@ -228,7 +228,7 @@ function byteAt({ memory, start, end }: Span, at: number): number {
 /** A kind is stored as its index in this list, so add new kinds only at the end. */
 const kinds = ['mark', 'point', 'row', 'item', 'tombstone', 'drop'] as const;
 
-const groupBytes = 4;
+const roomForGroup = '\0'.repeat(4);
 
 export const valueHeadBytes = 9;
 
@@ -252,9 +252,8 @@ export interface LogMark {
 export const logMarkKey = Buffer.from([0xff, 0xff, 0xff, 0xff]);
 
 export function engineKey(group: GroupId, rowKey: string): Buffer {
-  const key = Buffer.allocUnsafe(groupBytes + Buffer.byteLength(rowKey));
+  const key = Buffer.from(roomForGroup + rowKey);
   key.writeUInt32BE(group, 0);
-  key.write(rowKey, groupBytes);
   return key;
 }
 

@@ -84,7 +84,7 @@ const binary = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
 /** Caches are small, because the state machine has all rows in memory. */
 const tuning = {
   cacheSize: 1 << 20,
-  writeBufferSize: 4 << 20,
+  writeBufferSize: 8 << 20,
   maxOpenFiles: 128,
   compression: false,
 } as const;

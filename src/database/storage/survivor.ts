@@ -5,11 +5,13 @@
 import { constants } from 'node:fs';
 import { copyFile, mkdir, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { contains } from '../../core/data/ranges.ts';
 import type { ItemRow } from '../../core/model/applied-state.ts';
 import { assert } from '../../core/model/assert.ts';
 import { type GroupId, nodeId } from '../../core/model/ids.ts';
+import type { KeyRange } from '../../core/model/key-range.ts';
 import { GroupReplay, LogReplay } from '../../core/model/records.ts';
-import type { SurvivingReplica } from '../../core/rescue/partition.ts';
+import { listDeletedRanges, type SurvivingReplica } from '../../core/rescue/partition.ts';
 import { isSystemError, noRoomCodes } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { decodeSegmentHeader } from './block.ts';
@@ -44,7 +46,7 @@ export class Survivor {
       const rows = await survivor.#readState(scratch);
       const replay = await survivor.#readLog(rows);
       for (const group of new Set([...replay.groups, ...rows.groups.keys()]))
-        survivor.#addReplica(group, replay, rows);
+        await survivor.#addReplica(group, replay, rows);
       return survivor;
     } catch (cause) {
       await survivor.close();
@@ -119,7 +121,15 @@ export class Survivor {
     return Buffer.concat([file], size);
   }
 
-  #addReplica(group: GroupId, replay: LogReplay, { groups }: EngineRows): void {
+  async #listKeys(group: GroupId, ranges: readonly KeyRange[]): Promise<string[]> {
+    const keys: string[] = [];
+    if (ranges.length === 0) return keys;
+    for await (const rows of this.items(group))
+      for (const { key } of rows) if (ranges.some((range) => contains(range, key))) keys.push(key);
+    return keys.sort();
+  }
+
+  async #addReplica(group: GroupId, replay: LogReplay, { groups }: EngineRows): Promise<void> {
     const { point = null, drop = null, rows = [], items } = groups.get(group) ?? {};
     let log = replay.group(group).join(point, drop);
     if (log.kind === 'hole') {
@@ -135,6 +145,7 @@ export class Survivor {
       point,
       rows,
       tombstones: items?.takeTombstones() ?? [],
+      rangeKeys: await this.#listKeys(group, listDeletedRanges({ ...log, point })),
       find: (key) => this.#engine?.item(group, key) ?? null,
     });
   }

@@ -16,6 +16,8 @@ import type { DiskFailure, DurableFile, Files } from './files.ts';
 const flushBytesMax = 4 << 20;
 /** Larger blocks are encoded in a buffer of their own. */
 const scratchBytes = 1 << 18;
+/** The next segment has room for this many blocks like the last, up to as many times the usual size. */
+const spareBlocks = 8;
 
 interface WalOptions {
   readonly files: Files;
@@ -167,8 +169,11 @@ export class Wal {
     segment.end += block.length;
     this.#sequence = sequence;
     // Not sooner, because writing the spare would slow down the start, and many clusters never need it.
-    if (segment.end > segment.size / 4)
-      this.#spare.prepare(segment.number + 1, this.#options.segmentBytes);
+    if (segment.end <= segment.size / 4) return;
+    // With large values, a segment of the usual size would hold one block at most.
+    const { segmentBytes } = this.#options;
+    const size = Math.min(Math.max(segmentBytes, spareBlocks * bytes), spareBlocks * segmentBytes);
+    this.#spare.prepare(segment.number + 1, size);
   }
 
   /**

@@ -154,6 +154,8 @@ const operationNames = { put: 'put', get: 'get', delete: 'del', increment: 'incr
 function accessesOf(operation: Operation): Access[] {
   if ('key' in operation)
     return [{ operations: [operationNames[operation.kind]], key: bytesOf(operation.key) }];
+  if (operation.kind === 'delete-range')
+    return [{ operations: ['del'], key: bytesOf(operation.prefix) }];
   if (operation.kind !== 'transact') return [];
   return operation.parts
     .flatMap(({ part }) => part.writes)

@@ -1,6 +1,7 @@
 // The requests of clients and the replies of nodes. Old logs contain write operations and sessions, so
 // these must stay readable.
 import type { VersionVector } from '../../core/model/ids.ts';
+import type { DeletedRange, RangeDelete } from '../../core/model/key-range.ts';
 import { limits } from '../../core/model/limits.ts';
 import type {
   Change,
@@ -41,6 +42,7 @@ import {
   count,
   departureKind,
   dot,
+  type Fields,
   fence,
   flag,
   group,
@@ -92,7 +94,7 @@ const pinName = text(256);
 const writesWith = (
   value: Schema<Uint8Array>,
   context: Schema<VersionVector>,
-): Kinds<WriteOperation> => ({
+): Kinds<WriteOperation | RangeDelete> => ({
   put: [
     1,
     {
@@ -105,12 +107,22 @@ const writesWith = (
   ],
   delete: [2, { key, ifVersion: nullable(index), context: nullable(context) }],
   increment: [3, { key, delta: integer }],
+  'delete-range': [
+    26,
+    {
+      group,
+      prefix: keyPrefix,
+      from: keyPrefix,
+      before: nullable(keyPrefix),
+      limit: whole(1, limits.scanEntriesMax),
+    },
+  ],
 });
 /**
  * The schema of a write in a log entry. Decoding does not copy the value, because the whole entry is already
  * copied.
  */
-export const loggedWrite = union<WriteOperation>(writesWith(value, vector));
+export const loggedWrite = union<WriteOperation | RangeDelete>(writesWith(value, vector));
 
 const someGroups = optional(list(group, groupsMax));
 
@@ -359,6 +371,12 @@ const replicaView = struct<ReplicaView<Excerpt>>({
 const page = { entries: list(scanEntry, listMax), next: nullable(keyPrefix) };
 const changeList = { upTo: index, changes: list(change, listMax) };
 
+export const deletedRange: Fields<Omit<DeletedRange, 'kind'>> = {
+  version,
+  count,
+  next: nullable(key),
+};
+
 export const result = union<Result>({
   written: [1, { version, acks: nodes, number: nullable(integer), via: node }],
   read: [
@@ -408,6 +426,7 @@ export const result = union<Result>({
   replica: [17, { view: nullable(replicaView) }],
   pinned: [18, { index, holder: nullable(node) }],
   unpinned: [19, null],
+  deleted: [20, deletedRange],
 });
 
 export const reply = struct<Reply>({ id: count, result });

@@ -10,7 +10,7 @@ import type {
 import { logIndex } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import { transactionName } from '../../core/model/transaction.ts';
-import { batch } from './client-message.ts';
+import { batch, deletedRange } from './client-message.ts';
 import { codecOf } from './codec.ts';
 import { bufferOf, malformed, pack, type Span, unpack } from './msgpack.ts';
 import {
@@ -65,6 +65,7 @@ const sessionResult = union<SessionResult>({
   prepared: [3, {}],
   committed: [4, { index }],
   aborted: [5, { why: abortCause }],
+  deleted: [6, deletedRange],
 });
 
 export const stateRow = union<StateRow>({

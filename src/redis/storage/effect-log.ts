@@ -17,7 +17,7 @@ import { latin1, pack, unpack } from './packing.ts';
 
 export const registrationPrefix = `${internalPrefix}logs/`;
 /** Sorts after all internal keys, which are ASCII. */
-const afterInternalKeys = `${internalPrefix}\x7f`;
+export const afterInternalKeys = `${internalPrefix}\x7f`;
 
 export interface Segment {
   readonly name: string;

@@ -49,6 +49,7 @@ export const invariantNames = [
   'failed-without-effect',
   'transaction-outcome',
   'transaction-locks',
+  'range-delete',
   'fencing',
   'leases',
   'watch',

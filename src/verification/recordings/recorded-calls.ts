@@ -134,9 +134,12 @@ export function operationsOf(
 /** Returns the keys that cannot be checked as registers, each with the reason. */
 function exclusionsOf(calls: readonly RecordedCall[]): ReadonlyMap<string, string> {
   const exclusions = new Map<string, string>();
+  const ranges = calls.flatMap(({ accesses }) => accesses.filter(({ isPrefix }) => isPrefix));
   for (const { f, consistency, outcome, accesses } of calls)
-    for (const { key, excluded } of accesses) {
-      if (excluded !== undefined) exclusions.set(key, excluded);
+    for (const access of accesses) {
+      const { key } = access;
+      const { excluded } = ranges.find((range) => key.startsWith(range.key)) ?? access;
+      if (excluded !== undefined && !access.isPrefix) exclusions.set(key, excluded);
       if (f === 'incr' && consistency === 'one' && outcome !== 'failed')
         exclusions.set(key, 'keys that were incremented at level one');
     }

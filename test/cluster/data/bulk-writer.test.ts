@@ -1,21 +1,46 @@
-// Tests the count of a failed copy at moments that real clusters reach only by chance (moves.ts).
+// Tests the batches of a copy, and its count after a failure at moments that real clusters reach only by
+// chance (moves.ts).
 
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { writeEntries } from '../../../src/cluster/data/bulk-writer.ts';
-import { batchKeysMax } from '../../../src/cluster/data/partition-batches.ts';
+import { batchKeysMax, EntrySpool } from '../../../src/cluster/data/entry-spool.ts';
 import { Remarks } from '../../../src/cluster/data/remarks.ts';
 import { noProgress, yieldToEventLoop } from '../../../src/cluster/wait-until.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
+import { groupOfKey } from '../../../src/foundation/wire/key-hash.ts';
+import { registrationPrefix } from '../../../src/redis/storage/effect-log.ts';
 
-test('a failure of the source counts the writes that are still on their way, but not the queued ones', async () => {
-  async function* entries() {
-    for (let at = 0; at <= batchKeysMax; at++) yield [{ key: `k${at}`, value: Buffer.of(1) }];
+const entryOf = (key: string, bytes = 1) => ({ key, value: Buffer.alloc(bytes, key), line: 1 });
+
+test('a failure to read a batch counts the writes that are still on their way', async () => {
+  async function* batches() {
+    yield [entryOf('a'), entryOf('b')];
     throw new DsysError({ code: 'timeout', message: 'the source is gone' });
   }
   const db = { batch: yieldToEventLoop } as never;
-  const to = { db, kind: 'raft', conflicts: {}, partitions: 1 } as const;
+  const to = { db, kind: 'raft', conflicts: {} } as const;
   const writing = { keys: 500, remarks: new Remarks(), progress: noProgress };
-  await expect(writeEntries(entries(), to, writing)).rejects.toThrow(
-    `the source is gone\n${batchKeysMax} of 500 keys were written`,
+  await expect(writeEntries({ stages: [batches()] }, to, writing)).rejects.toThrow(
+    'the source is gone\n2 of 500 keys were written',
   );
+});
+
+test('the spool returns each entry once, in small batches of one partition, and registrations last', async () => {
+  const registration = entryOf(`${registrationPrefix}x`);
+  const plain = Array.from({ length: 1000 }, (_, at) =>
+    entryOf(`k${at}`, at % 400 === 0 ? 200_000 : 9),
+  );
+  const spool = new EntrySpool(3);
+  onTestFinished(() => spool.directory.remove());
+  await spool.write([[registration], plain]);
+  const [first, ...later] = await Promise.all(spool.stages.map((each) => Array.fromAsync(each)));
+  expect(later).toEqual([[], [[registration]]]);
+  const byKey = (entries: typeof plain) =>
+    new Map(entries.map(({ key, value }) => [key, value.toString()]));
+  expect([first.flat().length, byKey(first.flat())]).toEqual([plain.length, byKey(plain)]);
+  for (const batch of first) {
+    expect(new Set(batch.map(({ key }) => groupOfKey(key, 3))).size).toBe(1);
+    const hasLarge = batch.some(({ value }) => value.length > 9);
+    expect(batch.length).toBeLessThanOrEqual(hasLarge ? 1 : batchKeysMax);
+  }
 });

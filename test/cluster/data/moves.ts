@@ -231,7 +231,7 @@ async function checkCopy(move: Move, from: string, source: Contents, db: Db): Pr
 }
 
 async function checkRestore(move: Move, path: string, source: Contents, lab: Lab) {
-  const plan = await planRestore(path, { name: 'restored', bumpsVersions: false });
+  await using plan = await planRestore(path, { name: 'restored', bumpsVersions: false });
   const basePort = lab.basePort;
   const restore: Run = (signal) =>
     restoreSnapshot(plan, { limit: { timeoutMs, signal }, progress: noProgress, basePort });

@@ -15,6 +15,7 @@ import {
   term,
   type VersionVector,
 } from '../../../src/core/model/ids.ts';
+import type { RangeDelete } from '../../../src/core/model/key-range.ts';
 import { limits } from '../../../src/core/model/limits.ts';
 import type {
   SessionRef,
@@ -74,6 +75,16 @@ export const increment = (key: string, delta = 1): WriteOperation => ({
   delta,
 });
 
+export const delRange = (prefix: string, more: Partial<RangeDelete> = {}): RangeDelete => ({
+  kind: 'delete-range',
+  group: groupId(1),
+  prefix,
+  from: prefix,
+  before: null,
+  limit: 100,
+  ...more,
+});
+
 export const tentative = (options: {
   readonly from: string;
   readonly counter: number;
@@ -105,7 +116,11 @@ export class Script {
     return this.partition.apply({ index: logIndex(this.index), term: term(1) }, command);
   }
 
-  write(operation: WriteOperation, ref?: SessionRef, hlc: Timestamp = at(2000)): ApplyResult {
+  write(
+    operation: WriteOperation | RangeDelete,
+    ref?: SessionRef,
+    hlc: Timestamp = at(2000),
+  ): ApplyResult {
     this.#seq += 1;
     const own = session('script', this.#seq);
     return this.apply({ kind: 'write', operation, session: ref ?? own, hlc });

@@ -21,7 +21,14 @@ const bootstrap = {
 
 function replica(name: string, lastTerm: number, lastIndex: number): SurvivingReplica {
   const start = { term: term(lastTerm), index: logIndex(lastIndex) };
-  const empty = { rows: [], tombstones: [], entries: [], tentative: [], find: () => null };
+  const empty = {
+    rows: [],
+    tombstones: [],
+    rangeKeys: [],
+    entries: [],
+    tentative: [],
+    find: () => null,
+  };
   return { ...empty, node: nodeId(name), group, start, point: null };
 }
 

@@ -48,6 +48,24 @@ function recordedStore() {
   return { store, db: recordedDb(store.db, { write, client: '1/1' }) };
 }
 
+it('deletes no range while it records, and excludes one that was under way when it began', async () => {
+  const store = new MemoryStore();
+  let isOn = false;
+  const deleteRange = async ({ onDeleted }) => {
+    isOn = true;
+    await db.put('job:1', 'v');
+    await db.put('other', 'v');
+    await store.db.del('job:1');
+    onDeleted(1);
+  };
+  const db = recordedDb({ ...store.db, deleteRange }, { write, client: '1/1', isOn: () => isOn });
+  await db.deleteRange({ prefix: 'job:', onDeleted: () => undefined });
+  expect(db.deleteRange).toBeUndefined();
+  for (const key of ['job:1', 'other']) await db.get(key);
+  const { operations, evidence } = verdict().result;
+  expect([operations, evidence.omitted[0]?.keys]).toEqual([2, ['job:1']]);
+});
+
 it('checks the calls of several clients, and reports values that are older than the recording', async () => {
   const { store, db } = recordedStore();
   const second = recordedDb(store.db, { write, client: '2/1' });

@@ -80,6 +80,9 @@ describe('the segments of the log', () => {
     };
     expect(await kibAfterEntry(1, 10_000)).toEqual([256]);
     expect(await kibAfterEntry(2, 100_000)).toEqual([256, 1024]);
+    expect((await kibAfterEntry(3, 600_000)).at(-1), 'room for more such blocks').toBeGreaterThan(
+      4000,
+    );
   });
 
   test('a large block gets a large segment', async () => {

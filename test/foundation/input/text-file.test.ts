@@ -5,7 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, describe, expect, it } from 'vitest';
-import { readEntries, validateSnapshot } from '../../../src/cluster/data/snapshot-file.ts';
+import {
+  readEntries,
+  readHeader,
+  readRestorable,
+} from '../../../src/cluster/data/snapshot-file.ts';
 import { parseScript } from '../../../src/cluster/data/txn.ts';
 import { readGivenFile } from '../../../src/foundation/atomic-files.ts';
 import { readConfigFile } from '../../../src/foundation/home/settings.ts';
@@ -39,6 +43,12 @@ const header = '{"format":1,"cluster":"a","keys":1,"savedAt":"2030-01-01T00:00:0
 async function lastWrite(path: string): Promise<unknown> {
   const history = readHistory((await findHistory(path, undefined)).text);
   return history.kind === 'operations' ? history.operations.at(-1)?.input : history;
+}
+
+async function validateSnapshot(file: string) {
+  const found = await readHeader(file);
+  await Array.fromAsync(readRestorable(file, found));
+  return found;
 }
 
 async function firstValue(path: string): Promise<unknown> {

@@ -179,10 +179,11 @@ describe('accepted requests', () => {
         if (frame.kind !== 'frame') throw new Error(frame.detail);
         const partition = newPartition();
         const replies = frame.requests.flatMap(({ id, operation, session }, i) => {
-          const isWrite = ['put', 'delete', 'increment'].includes(operation.kind);
+          const isWrite = ['put', 'delete', 'increment', 'delete-range'].includes(operation.kind);
           if (session === null || !isWrite) return [];
           const write = { kind: 'write', operation, session, hlc: session.issuedAt } as DataCommand;
           const result = partition.apply({ index: logIndex(i + 1), term: term(1) }, write);
+          if (result.kind === 'deleted') return [{ id, result }];
           if (result.kind !== 'written') return [];
           const { version, number } = result;
           return [{ id, result: { kind: 'written', version, number, acks: [], via: nodeId('n') } }];

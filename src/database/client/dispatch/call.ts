@@ -110,7 +110,7 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
 
 /** True for writes and transactions. They carry a session, which prevents a second execution. */
 export function isWrite({ operation }: CallRequest): boolean {
-  return isOf(operation, 'write', 'transaction');
+  return isOf(operation, 'write', 'range', 'transaction');
 }
 
 /** Returns the id of the client's request with this number. */

@@ -367,6 +367,7 @@ function neededOf({ consistency }: Call, replicas: number): number {
 
 const verbs: Readonly<Partial<Record<Call['operation']['kind'], string>>> = {
   delete: 'del',
+  'delete-range': 'del',
   increment: 'incr',
   transact: 'transaction',
   'lease-begin': 'lock',

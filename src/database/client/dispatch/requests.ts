@@ -211,7 +211,6 @@ export function expectKind<Kind extends Success['kind']>(
 export const loneSurrogate = /\p{Surrogate}/u;
 /** 30 days. Longer timeouts, including "no limit", are cut to this, because nodes need a finite number. */
 const timeoutMsMax = 30 * 24 * 60 * 60 * 1000;
-const encoder = new TextEncoder();
 
 export function checkKey(key: string, what = 'key'): void {
   if (typeof key !== 'string') throw invalid(`a ${what} must be a string, not ${typeof key}`);
@@ -231,9 +230,9 @@ export function checkPrefix(prefix = ''): void {
 /** Returns a copy as bytes, because the caller may reuse its buffer before the write is sent. */
 export function checkValue(given: Value, owner?: string): Uint8Array {
   const value = encodeValue(given, owner);
-  const bytes = typeof value === 'string' ? encoder.encode(value) : value;
+  const bytes = Buffer.from(value);
   checkValueSize(bytes);
-  return bytes === value ? new Uint8Array(bytes) : bytes;
+  return bytes;
 }
 
 export function checkValueSize({ length }: Uint8Array): void {

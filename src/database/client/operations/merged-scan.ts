@@ -19,7 +19,7 @@ export interface PageQuery {
   readonly others?: readonly GroupId[];
 }
 
-interface MergeOptions {
+export interface MergeOptions {
   /** All partitions. One request asks for the first pages of those in the same list. */
   readonly partitions: readonly (readonly GroupId[])[];
   /** Continues after this key. */
@@ -38,21 +38,26 @@ const firstPageEntriesMax = 128;
 const roundEntries = 16_000;
 
 export async function* mergePartitions(options: MergeOptions): AsyncGenerator<ScanEntry[]> {
-  const cursors = await openCursors(options);
+  const cursors = (await fetchFirstPages(options)).map((page) => new Cursor(page, options));
   const share = Math.ceil(roundEntries / cursors.length);
   const pageEntriesMax = Math.min(options.pageEntriesMax, share);
   let left = options.limit;
   const refill = () =>
     cursors.filter(({ isLow }) => isLow).map((each) => each.fetch(Math.min(pageEntriesMax, left)));
   for (let round = 0; ; round++) {
-    const ready = takeReady(cursors).slice(0, left);
-    left -= ready.length;
+    const runs = takeReady(cursors);
+    const count = Math.min(
+      left,
+      runs.reduce((sum, { length }) => sum + length, 0),
+    );
+    left -= count;
     const goesOn = left > 0 && cursors.some(({ hasMore }) => hasMore);
     // A caller that has come this far probably reads on, so the nodes work while it does. If it blocks the
     // event loop, such a request can time out, so its failure does not count: the page is requested again.
     const ahead = goesOn && round > 0 ? Promise.allSettled(refill()) : null;
-    for (const page of paginate(ready)) {
-      if (ahead !== null) await options.nextTurn();
+    if (ahead !== null) await options.nextTurn();
+    for (const [at, page] of [...paginate(merge(runs).slice(0, count))].entries()) {
+      if (ahead !== null && at > 0) await options.nextTurn();
       yield page;
     }
     if (!goesOn) return;
@@ -61,32 +66,34 @@ export async function* mergePartitions(options: MergeOptions): AsyncGenerator<Sc
   }
 }
 
-/** Fetches the first pages. A partition that has no entry may get no cursor. */
-async function openCursors(options: MergeOptions): Promise<Cursor[]> {
+/** A partition that has no entry may be left out. */
+export async function fetchFirstPages(options: MergeOptions): Promise<GroupPage[]> {
   const { partitions, after, pageEntriesMax } = options;
   // The hash spreads the keys evenly, so a partition rarely has more than this of a scan's first entries.
   const likelyMax = 2 * Math.ceil(options.limit / partitions.flat().length) + 2;
   const limit = Math.min(likelyMax, firstPageEntriesMax, pageEntriesMax, options.limit);
-  const open = async ([group, ...others]: readonly GroupId[]): Promise<Cursor[]> => {
+  const open = async ([group, ...others]: readonly GroupId[]): Promise<GroupPage[]> => {
     if (group === undefined) return [];
     const query = { group, after, limit, ...(others.length > 0 && { others }) };
     const page = await options.fetchPage(query);
     const alone = await Promise.all((page.unserved ?? others).map((each) => open([each])));
-    const pages = [{ ...page, group }, ...(page.others ?? [])];
-    return [...pages.map((each) => new Cursor(each, options)), ...alone.flat()];
+    return [{ ...page, group }, ...(page.others ?? []), ...alone.flat()];
   };
   return (await Promise.all(partitions.map(open))).flat();
 }
 
-/** Removes the entries before which no partition can send another, and returns them in order. */
-function takeReady(cursors: readonly Cursor[]): ScanEntry[] {
+/** Removes the entries before which no partition can send another. */
+function takeReady(cursors: readonly Cursor[]): ScanEntry[][] {
   let lowest: Cursor | undefined;
   for (const each of cursors)
     if (each.hasMore && (lowest === undefined || each.reached < lowest.reached)) lowest = each;
-  const runs = cursors.map((each) => each.take(each === lowest ? undefined : lowest?.reached));
+  return cursors.map((each) => each.take(each === lowest ? undefined : lowest?.reached));
+}
+
+function merge(runs: readonly ScanEntry[][]): ScanEntry[] {
   const entries = ([] as ScanEntry[]).concat(...runs);
   // Partitions order their keys by UTF-16 code units, as `<` does. etcd has one, and orders them by bytes.
-  return cursors.length === 1 ? entries : entries.sort((a, b) => (a.key < b.key ? -1 : 1));
+  return runs.length === 1 ? entries : entries.sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
 class Cursor {

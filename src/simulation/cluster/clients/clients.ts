@@ -85,7 +85,7 @@ export class SimulatedClients {
     });
   }
 
-  open(options: ClientOptions): Db {
+  open(options: ClientOptions): SimulatedDb {
     return this.usage.watch(this.openDatabase(options));
   }
 
@@ -394,6 +394,8 @@ interface OptionsOf {
  * lacks. `replicas` is left out, because calling it would change what every existing seed does. `status`
  * is compared with real requests by test/database/status.
  */
+export type SimulatedDb = Db & Pick<Database, 'deleteRange'>;
+
 type Method = Exclude<keyof Db, 'close' | 'replicas' | 'status' | symbol>;
 type Names<Options> = Readonly<Record<keyof Options, true>>;
 
@@ -449,7 +451,7 @@ class Usage {
   readonly #counts = new Map<string, number>();
 
   /** Wraps the client so that its calls are counted. */
-  watch(db: Db): Db {
+  watch(db: SimulatedDb): SimulatedDb {
     const counted: Partial<Record<Method, unknown>> = {};
     for (const method of methods) {
       const call = db[method].bind(db) as (...given: readonly unknown[]) => unknown;
@@ -461,7 +463,15 @@ class Usage {
     const close = () => db.close();
     const replicas = db.replicas.bind(db);
     const status = db.status.bind(db);
-    return { ...counted, replicas, status, close, [Symbol.asyncDispose]: close } as Db;
+    const deleteRange = db.deleteRange.bind(db);
+    return {
+      ...counted,
+      replicas,
+      status,
+      deleteRange,
+      close,
+      [Symbol.asyncDispose]: close,
+    } as SimulatedDb;
   }
 
   toCoverage(): Coverage {

@@ -17,13 +17,14 @@ import { DsysError } from '../../../foundation/errors.ts';
 import {
   bytesOf,
   classOf,
+  hasPrefix,
   isCart,
   isObject,
   type KeyClass,
   textOf,
 } from '../plans/generate-operations.ts';
 import type { PlannedOperation } from '../plans/plan.ts';
-import type { EventLoop } from './clients.ts';
+import type { EventLoop, SimulatedDb } from './clients.ts';
 import type { ClientRecorder, Recorded, TransactionModel } from './recorder.ts';
 import { runWatch } from './watch-run.ts';
 
@@ -81,6 +82,9 @@ export class OperationRun {
         return;
       case 'delete':
         await this.#write('delete', null, (db, options) => db.del(key, options));
+        return;
+      case 'delete-range':
+        await this.#deleteRange();
         return;
       case 'transaction': {
         const { timeoutMs } = this.#options();
@@ -166,6 +170,26 @@ export class OperationRun {
     if (entries !== null && entries < limit) for (const key of rest) report(key, null);
   }
 
+  /** Records a delete of each key in the range. After a failure, any of them may have happened. */
+  async #deleteRange(): Promise<void> {
+    const { db, recorder, keys, random } = this.#context;
+    const prefix = this.#planned.key;
+    const [after, before] = [0, 1].map(() => (random.chance(0.3) ? pick(random, keys) : undefined));
+    const deletes = keys
+      .filter((key) => key.startsWith(prefix) && key > (after ?? '') && key < (before ?? '~'))
+      .map((key) => recorder.begin({ ...this.#facts(), key, f: 'delete', input: null }));
+    const range = {
+      ...this.#options(),
+      prefix,
+      ...(after && { after }),
+      ...(before && { before }),
+    };
+    const done = await this.#request(null, () =>
+      db.deleteRange({ ...range, onDeleted: () => undefined }),
+    );
+    if (done !== null) for (const each of deletes) recorder.succeed(each, null);
+  }
+
   /** Sends the request. If it fails, records the outcome that the library reported and returns null. */
   async #request<Result>(
     recorded: Recorded | null,
@@ -205,7 +229,7 @@ export class OperationRun {
   get #consistency(): Consistency {
     const { kind, key, consistency } = this.#planned;
     if (isCart(key) && (kind === 'write' || kind === 'delete')) return 'one';
-    const needsLog = kind === 'scan' || (kind === 'increment' && classOf(key) !== 'tally');
+    const needsLog = hasPrefix({ kind }) || (kind === 'increment' && classOf(key) !== 'tally');
     return needsLog && consistency === 'one' ? 'quorum' : consistency;
   }
 
@@ -343,7 +367,7 @@ interface Seen {
 }
 
 export interface OperationContext {
-  readonly db: Db;
+  readonly db: SimulatedDb;
   /** The client's id as it appears in the sessions of its writes, such as `client1`. */
   readonly clientName: string;
   readonly recorder: ClientRecorder;
@@ -359,7 +383,7 @@ export interface OperationContext {
   /** False: writes have no TTLs and no contexts. */
   readonly hasWriteOptions: boolean;
   /** Opens another client, with a session of its own. */
-  readonly openDb: () => Db;
+  readonly openDb: () => SimulatedDb;
 }
 
 // Runs one planned transaction, and records it for the checker of its class:

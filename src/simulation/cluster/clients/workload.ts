@@ -10,12 +10,11 @@
 
 import { compareIds, tick } from '../../../core/model/ids.ts';
 import type { Random } from '../../../core/model/random.ts';
-import type { Db } from '../../../database/client/api.ts';
 import { type Capability, can } from '../../../database/client/capabilities.ts';
 import type { Operation } from '../../../verification/checkers/history/history.ts';
-import { isObject } from '../plans/generate-operations.ts';
+import { hasPrefix, isObject } from '../plans/generate-operations.ts';
 import type { Plan, PlannedOperation } from '../plans/plan.ts';
-import type { EventLoop, SimulatedClients } from './clients.ts';
+import type { EventLoop, SimulatedClients, SimulatedDb } from './clients.ts';
 import { makeLibraryCalls } from './library-calls.ts';
 import { type OperationContext, OperationRun } from './operation-run.ts';
 import { ClientRecorder, type Recorded } from './recorder.ts';
@@ -61,7 +60,7 @@ export class Workload {
     this.#options = options;
     this.#levels = this.#can('all') ? ['quorum', 'all'] : ['quorum'];
     const keys = operations
-      .filter(({ kind }) => kind !== 'scan' && kind !== 'watch')
+      .filter((each) => !hasPrefix(each))
       .flatMap(({ key }) => key.split(' '))
       .filter(isObject);
     this.#keys = [...new Set(keys)].sort(compareIds);
@@ -135,7 +134,7 @@ export class Workload {
   #newClient(number: number, operationsMax?: number): PlannedClient {
     const { clients, plan } = this.#options;
     const random = this.#options.random.stream(`client${number}`);
-    const openDb = (name: string): Db =>
+    const openDb = (name: string): SimulatedDb =>
       clients.open({
         name,
         clockOffMs: plan.clocks.clientsOffMs[number - 1] ?? 0,
@@ -207,7 +206,7 @@ export class Workload {
 
 interface PlannedClientOptions {
   readonly name: string;
-  readonly openDb: (name: string) => Db;
+  readonly openDb: (name: string) => SimulatedDb;
   readonly operationsMax: number;
   /** When the client is closed and opened again; null: never. */
   readonly reopenAt: number | null;
@@ -223,7 +222,7 @@ class PlannedClient {
   readonly #waiting: PlannedOperation[] = [];
   readonly #running = new Set<PlannedOperation>();
   #clientName: string;
-  #db: Db;
+  #db: SimulatedDb;
   /** The number of extra clients that were opened by operations that need their own. */
   #sideClients = 0;
   #useAt: number;

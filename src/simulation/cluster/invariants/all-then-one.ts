@@ -3,13 +3,14 @@
 
 import { votersOf } from '../../../core/model/configuration.ts';
 import { type ConflictRules, policyOf } from '../../../core/model/control-row.ts';
-import type { GroupId, NodeId } from '../../../core/model/ids.ts';
+import { type GroupId, logIndex, type NodeId } from '../../../core/model/ids.ts';
 import type { Result } from '../../../core/model/operation.ts';
 import { DefaultMap, type MachineView } from '../observers/observers.ts';
 import { Violation } from '../outcome.ts';
 import { conflictRules } from '../plans/generate-operations.ts';
 import type { ConfigurationRules } from './configurations.ts';
 import type { Invariant, ObservedRequest, ReplicaView } from './observations.ts';
+import type { References } from './reference.ts';
 
 interface AcknowledgedWrite {
   readonly group: GroupId;
@@ -22,10 +23,16 @@ export class AllThenOne implements Invariant {
   /** The latest write of each key. */
   readonly #writes = new DefaultMap<GroupId, Map<string, AcknowledgedWrite>>(() => new Map());
   readonly #configurations: ConfigurationRules;
+  readonly #references: Pick<References, 'changesBetween'>;
   readonly #rules: ConflictRules;
 
-  constructor(configurations: ConfigurationRules, rules = conflictRules) {
+  constructor(
+    configurations: ConfigurationRules,
+    references: Pick<References, 'changesBetween'>,
+    rules = conflictRules,
+  ) {
     this.#configurations = configurations;
+    this.#references = references;
     this.#rules = rules;
   }
 
@@ -35,24 +42,34 @@ export class AllThenOne implements Invariant {
       if (write.index <= appliedIndex) continue;
       const replica = machine.node?.replica(group);
       if (replica === undefined || !replica.isReadable(machine.name)) return;
-      if (!replica.isUndecided((key) => key === write.key)) this.#demand(machine, write);
+      if (!replica.isUndecided({ key: write.key })) this.#demand(machine, write);
     }
   }
 
   onResponse(machine: MachineView, asked: ObservedRequest, result: Result): void {
     const { request, group, asCopy } = asked;
-    if (group === null || !('key' in request.operation)) return;
-    const { key } = request.operation;
-    const writes = this.#writes.get(group);
-    const write = writes.get(key);
-    if (result.kind === 'written' && request.consistency === 'all') {
+    if (group === null) return;
+    if (result.kind === 'deleted' && request.consistency === 'all') {
       const { index } = result.version;
-      if (index > (write?.index ?? 0)) writes.set(key, { group, key, index, acks: result.acks });
+      for (const { key } of this.#references.changesBetween(group, logIndex(index - 1), index) ??
+        [])
+        this.#add({ group, key, index, acks: [] });
+    }
+    if (!('key' in request.operation)) return;
+    const { key } = request.operation;
+    const write = this.#writes.get(group).get(key);
+    if (result.kind === 'written' && request.consistency === 'all') {
+      this.#add({ group, key, index: result.version.index, acks: result.acks });
     } else if (result.kind === 'read' && request.consistency === 'one' && asCopy && write) {
       // An unmerged write, which has the index 0, may take the place of the acknowledged one.
       const isReplaced = result.version?.index === 0 && policyOf(this.#rules, key) === 'lww';
       if (!isReplaced) this.#demand(machine, write);
     }
+  }
+
+  #add(write: AcknowledgedWrite): void {
+    const writes = this.#writes.get(write.group);
+    if (write.index > (writes.get(write.key)?.index ?? 0)) writes.set(write.key, write);
   }
 
   #demand({ name, node, isMember }: MachineView, write: AcknowledgedWrite): void {

@@ -11,6 +11,7 @@ import {
   type Term,
   type Timestamp,
 } from '../../../core/model/ids.ts';
+import type { RangeDelete } from '../../../core/model/key-range.ts';
 import type { SessionRef, TentativeWrite, WriteOperation } from '../../../core/model/operation.ts';
 import { DefaultMap, type MachineView } from '../observers/observers.ts';
 import { Violation } from '../outcome.ts';
@@ -174,7 +175,9 @@ function membershipText(command: MembershipCommand): string {
   }
 }
 
-function operationText(operation: WriteOperation): string {
+function operationText(operation: WriteOperation | RangeDelete): string {
+  if (operation.kind === 'delete-range')
+    return `delete ${operation.prefix}* from ${operation.from}`;
   const { kind, key } = operation;
   if (kind === 'increment') return `increment ${key} by ${operation.delta}`;
   const condition = operation.ifVersion === null ? '' : ` if ${operation.ifVersion}`;

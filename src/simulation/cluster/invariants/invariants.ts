@@ -42,6 +42,7 @@ import {
 } from './member-rules.ts';
 import { checkMerges, MergedOnce, SiblingOverflows } from './merge-rules.ts';
 import { type Invariant, Observations } from './observations.ts';
+import { checkRangeDeletes } from './range-deletes.ts';
 import { References } from './reference.ts';
 import { Acknowledgments, LeaderMessages } from './replication-messages.ts';
 import { ChangesAreWritten, LogTakesEffect, TermsAreAdopted } from './required-steps.ts';
@@ -101,6 +102,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
   const overflows = new SiblingOverflows(references, plan.limits.siblingsMax);
   checkMerges(references, mergedOnce, plan.conflicts);
   checkLockedKeys(references);
+  checkRangeDeletes(references);
   checkMarks(references);
   checkExpirations(references);
   checkLogTime(references);
@@ -141,7 +143,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
     new ConfirmedReads(),
     new ReplicaDrops(configurations),
     new AcknowledgedChanges(commits),
-    ...levelRules(plan, disks, configurations),
+    ...levelRules(plan, disks, configurations, references),
     ...hostRules(plan),
     ...protocolRules(commits, configurations),
     new RemovalsAreFinal(),
@@ -172,12 +174,13 @@ function levelRules(
   plan: Plan,
   disks: Disks,
   configurations: ConfigurationRules,
+  references: References,
 ): readonly Invariant[] {
   return [
     new AppliedEverywhere(),
     new AcknowledgedReplicas(disks),
     new ReadYourWrites(disks),
-    new AllThenOne(configurations, plan.conflicts),
+    new AllThenOne(configurations, references, plan.conflicts),
   ];
 }
 

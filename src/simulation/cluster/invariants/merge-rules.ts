@@ -196,7 +196,8 @@ export function checkMerges(
   references.onApplied((applied) => {
     const { group, index, command, result } = applied;
     if ('purged' in result && result.purged > 0) purgedAt.set(group, index);
-    if (command.kind === 'write' && command.keepsUnseen) checkUnseen(applied, command.operation);
+    if (command.kind === 'write' && command.keepsUnseen && 'key' in command.operation)
+      checkUnseen(applied, command.operation);
     if (command.kind === 'expire') checkSurvivors(applied, command.key);
     if (command.kind !== 'merge' || result.kind === 'locked') return;
     if (command.keepsTtl) checkTtl(applied, command.write);

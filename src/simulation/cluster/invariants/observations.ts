@@ -240,7 +240,8 @@ export function replicasOf({ node }: MachineView, partitions: number): readonly 
 }
 
 function groupOf({ operation }: Request, partitions: number): GroupId | null {
-  if (operation.kind === 'scan' || operation.kind === 'pin') return operation.group;
+  if (operation.kind === 'scan' || operation.kind === 'pin' || operation.kind === 'delete-range')
+    return operation.group;
   if (operation.kind === 'lease-renew' || operation.kind === 'observe') return controlGroup;
   return 'key' in operation ? groupOfKey(operation.key, partitions) : null;
 }

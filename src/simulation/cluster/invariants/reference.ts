@@ -216,7 +216,7 @@ function locksIn({ transactions }: Partition): Map<string, Set<string>> {
 
 /** Returns the key of a single-key command, or null for other commands. */
 function keyOf(command: DataCommand): string | null {
-  if (command.kind === 'write') return command.operation.key;
+  if (command.kind === 'write') return 'key' in command.operation ? command.operation.key : null;
   if (command.kind === 'merge') return command.write.key;
   return command.kind === 'expire' ? command.key : null;
 }

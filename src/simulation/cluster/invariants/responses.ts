@@ -252,7 +252,8 @@ export class AppliedEverywhere implements Invariant {
     const { request, group, asLeader, committed } = asked;
     // Check only the leader's response. By the time a forwarded one is sent, the voters may have changed.
     if (request.consistency !== 'all' || group === null || !asLeader) return;
-    if (result.kind === 'written') this.#demand(machine, group, result.version.index);
+    if (result.kind === 'written' || result.kind === 'deleted')
+      this.#demand(machine, group, result.version.index);
     else if (result.kind === 'read' || result.kind === 'scanned') {
       this.#demand(machine, group, committed);
     } else if (result.kind === 'refused' && result.refusal.reason === 'not-at-all') {

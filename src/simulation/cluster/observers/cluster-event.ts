@@ -96,7 +96,8 @@ function formatOperation(operation: Operation): string {
     case 'increment':
       return `increment ${operation.key} by ${operation.delta}`;
     case 'scan':
-      return `scan ${operation.prefix}*`;
+    case 'delete-range':
+      return `${operation.kind} ${operation.prefix}*`;
     case 'join':
       return `join ${operation.member.node} ${operation.member.storageId}`;
     case 'leave':

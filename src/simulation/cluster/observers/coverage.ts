@@ -116,6 +116,7 @@ export const expectedCoverage: readonly string[] = [
   'answer put all',
   'answer increment quorum',
   'answer delete quorum',
+  'answer delete-range quorum',
   'answer get one',
   'answer get quorum',
   'answer get all',

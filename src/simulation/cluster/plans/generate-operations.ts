@@ -123,10 +123,9 @@ function generateOperation({ id, at, mix, members, random }: OperationContext): 
           keys: mix.keys[keyClass],
         })
       : {
-          key:
-            kind === 'scan' || kind === 'watch'
-              ? pick(random, ['', '', keyOf(keyClass, 1).charAt(0)])
-              : keyOf(keyClass, number),
+          key: hasPrefix({ kind })
+            ? pick(random, ['', '', keyOf(keyClass, 1).charAt(0)])
+            : keyOf(keyClass, number),
           value: generateValue(random, { id, kind, mix }),
         }),
     consistency: generateLevel(random, { keyClass, kind, mix }),
@@ -151,7 +150,31 @@ export const kindsOf: Readonly<Record<KeyClass, Partial<Record<OperationKind, nu
 
 export const operationKinds = [
   ...new Set(Object.values(kindsOf).flatMap((weights) => Object.keys(weights))),
+  'delete-range',
 ] as OperationKind[];
+
+/** True if the operation's `key` is a prefix. */
+export function hasPrefix({ kind }: Pick<PlannedOperation, 'kind'>): boolean {
+  return kind === 'scan' || kind === 'watch' || kind === 'delete-range';
+}
+
+/** True if the checks of the keys with this prefix allow that they are deleted at any time. */
+export function allowsRangeDelete(prefix: string): boolean {
+  return prefix !== '' && ['register', 'mixed'].includes(classOf(prefix));
+}
+
+/** In some runs, half of the deletes take a range. Most runs have none, so that keys live longer. */
+export function withRangeDeletes(
+  random: Random,
+  operations: PlannedOperation[],
+): PlannedOperation[] {
+  if (!random.chance(0.2)) return operations;
+  return operations.map((each) =>
+    each.kind === 'delete' && allowsRangeDelete(each.key) && random.chance(0.5)
+      ? { ...each, kind: 'delete-range', key: each.key.charAt(0) }
+      : each,
+  );
+}
 
 /** Keys and steps in the notation of operation-run.ts. */
 function generateTransaction(

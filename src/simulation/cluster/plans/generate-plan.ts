@@ -11,7 +11,7 @@ import { corruptions } from '../../../foundation/faults/fault.ts';
 import { memberNames, namesOf } from '../machines/initial-cluster.ts';
 import { generateBounds, withLargeSiblings } from './generate-bounds.ts';
 import { generateLasting, withEnoughThroughput } from './generate-lasting.ts';
-import { classOf, generateOperations } from './generate-operations.ts';
+import { classOf, generateOperations, withRangeDeletes } from './generate-operations.ts';
 import type {
   Clocks,
   DiskDelay,
@@ -77,7 +77,8 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
   const isElastic = membership.length > 0;
   const limits = settings < realLimitsPercent ? {} : generateBounds(random.stream('bounds'));
   const lasting = generateLasting(random.stream('lasting'), options.members !== 'fixed');
-  const operations = generateOperations({ random: random.stream('operations'), members, ticks });
+  const simple = generateOperations({ random: random.stream('operations'), members, ticks });
+  const operations = options.consensus ? simple : withRangeDeletes(random.stream('ranges'), simple);
   const client = 1 + operations.reduce((most, each) => Math.max(most, each.client), 0);
   const divergence = generateDivergence(random.stream('divergence'), { ticks, client });
   const clocks = generateClocks(random.stream('clocks'));
@@ -199,7 +200,12 @@ export function generateAnyPlan(seed: string, options: GeneratorOptions = {}): P
 function generatePbftPlan(seed: string, options: GeneratorOptions = {}): Plan {
   const random = seededRandom(`${seed}/pbft`);
   const nodes = options.nodes ?? (random.chance(0.7) ? 4 : 7);
-  const { snapshotMs: _, ...plan } = generatePlan(seed, { ...options, nodes, members: 'fixed' });
+  const { snapshotMs: _, ...plan } = generatePlan(seed, {
+    ...options,
+    consensus: 'pbft',
+    nodes,
+    members: 'fixed',
+  });
   const faultyMax = liarsMax(nodes);
   // A lost disk counts as one of the f faulty nodes, so liars and lost disks share that budget.
   const liars = random.chance(0.7) ? faultyMax : random.between(0, faultyMax);

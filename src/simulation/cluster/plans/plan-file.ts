@@ -17,7 +17,13 @@ import {
 import { memberNames } from '../machines/initial-cluster.ts';
 import { type Failure, type InvariantName, invariantNames } from '../outcome.ts';
 import { smallLimits } from './generate-bounds.ts';
-import { classOf, kindsOf, operationKinds } from './generate-operations.ts';
+import {
+  allowsRangeDelete,
+  classOf,
+  hasPrefix,
+  kindsOf,
+  operationKinds,
+} from './generate-operations.ts';
 import { deadNodeTimeoutMs, smallClockErrors } from './generate-plan.ts';
 import type {
   Clocks,
@@ -344,7 +350,8 @@ function readKey(field: JsonField, kind: OperationKind): string {
     `text of at most ${charsMax} characters`,
     (text) => text.length <= charsMax,
   );
-  if (kind === 'scan' || kind === 'watch') return key;
+  if (kind === 'delete-range' && !allowsRangeDelete(key)) return field.refuse('the prefix r or m');
+  if (hasPrefix({ kind })) return key;
   if (key === '') return field.refuse('a key');
   return kind in kindsOf[classOf(key)] ? key : field.refuse(`a key that allows ${kind}`);
 }

@@ -134,6 +134,7 @@ export type OperationKind =
   | 'delete'
   | 'increment'
   | 'scan'
+  | 'delete-range'
   /** A transaction over several keys; see operation-run.ts. */
   | 'transaction'
   /** An update under a lock, or a watch; see operation-run.ts and watch-run.ts. */
@@ -150,7 +151,7 @@ export interface PlannedOperation {
   /** The only node that the client may contact. With `leader`, the client chooses, and prefers the leader. */
   readonly via: NodeId | 'leader';
   readonly kind: OperationKind;
-  /** For a scan or watch: the prefix. For a transaction: all keys, separated by spaces. */
+  /** For a scan, watch or range: the prefix. For a transaction: all keys, separated by spaces. */
   readonly key: string;
   /**
    * The new value, the appended text, the increment, or the steps of a transaction; null for other

@@ -21,12 +21,14 @@ function afterCrash(test: (db: Db, cluster: Simulated) => Promise<void>, faults 
   return inCluster(
     async (db, cluster) => {
       const { open, sleep, now } = cluster;
-      for (const key of ['changed', 'deleted', 'kept', 'kept too']) await db.put(key, 'old', all);
+      for (const key of ['changed', 'deleted', 'kept', 'kept too', 'range'])
+        await db.put(key, 'old', all);
       await sleep(3500 - now());
       await db.put('merged', 'new', { ...one, via: 'node1' });
       await db.batch([{ put: 'batched', value: 'new' }]);
       await db.put('changed', 'new', all);
       await db.del('deleted', all);
+      await db.deleteRange({ ...all, prefix: 'ra', onDeleted: () => undefined });
       await db.incr('total', 5, all);
       await sleep(6500 - now());
       await test(open(), cluster);
@@ -47,6 +49,16 @@ it('refuses only the keys of undecided entries, until a majority is back', () =>
     await sleep(14_000 - now());
     const results = await Promise.all(keys.map((key) => db.get(key, { ...one, via: 'node1' })));
     expect(results.map(({ text }) => text)).toEqual(['new', null, '5', 'new', 'new']);
+  }));
+
+it('refuses the keys of an undecided range delete', () =>
+  afterCrash(async (db) => {
+    await expect(db.get('range', one)).rejects.toMatchObject(unavailable);
+    const undecided: number[] = [];
+    await Array.fromAsync(
+      db.scan({ ...one, prefix: 'r', onUndecided: (group) => undecided.push(group) }),
+    );
+    expect(undecided).toEqual([1]);
   }));
 
 it('returns a later write at one, unless it depends on the undecided one', () =>
@@ -79,7 +91,7 @@ it('scans the saved state, and reports the partitions that may lack writes', () 
       return { keys, undecided };
     };
     expect(await scan('')).toEqual({
-      keys: ['changed', 'deleted', 'kept', 'kept too'],
+      keys: ['changed', 'deleted', 'kept', 'kept too', 'range'],
       undecided: [1],
     });
     expect(await scan('kept')).toEqual({ keys: ['kept', 'kept too'], undecided: [] });

@@ -19,7 +19,10 @@ import {
   simulatedCluster,
 } from '../../../../src/simulation/cluster/machines/initial-cluster.ts';
 import { SimulatedNetwork } from '../../../../src/simulation/cluster/machines/network.ts';
-import { isObject } from '../../../../src/simulation/cluster/plans/generate-operations.ts';
+import {
+  hasPrefix,
+  isObject,
+} from '../../../../src/simulation/cluster/plans/generate-operations.ts';
 import { generatePlan } from '../../../../src/simulation/cluster/plans/generate-plan.ts';
 import type { Plan } from '../../../../src/simulation/cluster/plans/plan.ts';
 
@@ -210,7 +213,7 @@ describe('the clients of a run', () => {
     const last = workload.recorded().filter(({ planned }) => planned < 0);
     const keys = new Set(
       plan.operations
-        .filter(({ kind }) => kind !== 'scan' && kind !== 'watch')
+        .filter((each) => !hasPrefix(each))
         .flatMap(({ key }) => key.split(' '))
         .filter(isObject),
     );

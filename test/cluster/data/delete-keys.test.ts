@@ -1,0 +1,53 @@
+// Tests `dsys del --prefix` and `dsys reset` in a simulated cluster.
+
+import { expect, test, vi } from 'vitest';
+import { deleteKeys } from '../../../src/cluster/data/delete-keys.ts';
+import { features } from '../../../src/core/model/control-row.ts';
+import type { Db } from '../../../src/database/client/api.ts';
+import { inCluster } from '../../database/client/simulated.ts';
+
+const inside = Array.from({ length: 30 }, (_, at) => `job:${at + 10}`);
+const outside = ['job', 'job;', 'user:1'];
+const small = { partitions: 3, limits: { scanEntriesMax: 4 } };
+
+const silentNode = { kind: 'kill', node: 'node3', at: 1, for: 1900 };
+
+const fill = (db: Db) => Promise.all([...inside, ...outside].map((key) => db.put(key, 'v')));
+const keysIn = (db: Db) => Array.fromAsync(db.scan(), ({ key }) => key);
+
+test('a watcher sees each key of a range go, although no request names it', () =>
+  inCluster(async (db, { open }) => {
+    await fill(db);
+    const watch = open().watch({ prefix: 'job' });
+    await watch.ready;
+    const del = vi.spyOn(db, 'del');
+    expect(await deleteKeys(db, { prefix: 'job:' })).toBe(inside.length);
+    const seen = [];
+    for await (const { key, text } of watch) if (seen.push([key, text]) === inside.length) break;
+    expect(seen.sort()).toEqual(inside.map((key) => [key, null]));
+    expect(await keysIn(db)).toEqual(outside);
+    expect(del).not.toHaveBeenCalled();
+  }, small));
+
+test('keys are deleted one by one while some node may not know range deletes', () =>
+  inCluster(
+    async (db) => {
+      await fill(db);
+      const del = vi.spyOn(db, 'del');
+      expect(await deleteKeys(db, { prefix: 'job:' })).toBe(inside.length);
+      expect(await keysIn(db)).toEqual(outside);
+      expect(del).toHaveBeenCalledTimes(inside.length);
+    },
+    { ...small, featureLevel: features.rangeDeletes - 1, faults: [silentNode] },
+  ));
+
+test('a failure says how many keys are gone', () =>
+  inCluster(async (db, { openDatabase }) => {
+    await fill(db);
+    const command = openDatabase();
+    const progress = { begin: () => void command.close() };
+    const error = await deleteKeys(command, {}, progress).catch((cause) => cause);
+    expect(error.message).toContain(`keys deleted before that: ${error.details.deleted}`);
+    expect(error.details.deleted).toBeGreaterThan(0);
+    expect((await keysIn(db)).length).toBeLessThanOrEqual(33 - error.details.deleted);
+  }, small));
