@@ -428,7 +428,7 @@ const proposalsMax = 1024;
  */
 const openMax = 4096;
 
-/** Drops unused pins. In the partitions that this node leads, sorts keys and has expired values deleted. */
+/** Drops unused pins, sorts keys, and has expired values deleted in the partitions that this node leads. */
 export class Expirations {
   readonly #replicas: Replicas;
   readonly #clock: HybridClock;
@@ -458,11 +458,8 @@ export class Expirations {
         room -= this.#proposed.get(replica) ?? 0;
     }
     this.#ticks = 0;
-    // The first scan after a load would sort all partitions at once, and keep other clients waiting.
-    all.some(
-      ({ raft, machine }) =>
-        raft.isLeader && machine.kind === 'data' && machine.partition.sortIfStale(),
-    );
+    // The first scan or range delete after a load would sort all partitions, and keep other clients waiting.
+    all.some(({ machine }) => machine.kind === 'data' && machine.partition.sortIfStale());
     const first = this.#first;
     for (let at = 0; at < all.length && room > 0; at++) {
       const replica = all[(first + at) % all.length];

@@ -52,15 +52,26 @@ export class KeyOrder {
   clear(): void {
     this.#sorted = [];
     this.#notes = [];
+    this.#removals = 0;
   }
 
   /** All keys in order. Only valid until the next write. */
   keys(): readonly string[] {
-    if (this.#notes.length > singlyMax) this.#mergeNotes();
-    else for (const key of this.#notes) this.#place(key);
+    if (this.#notes.length <= singlyMax) for (const key of this.#notes) this.#place(key);
+    else if (!this.#cutRange()) this.#mergeNotes();
     if (this.#notes.length > 0) this.#notes = [];
     this.#removals = 0;
     return this.#sorted;
+  }
+
+  /** Returns false unless the notes are the removals of neighbors, as after a range delete. */
+  #cutRange(): boolean {
+    const notes = this.#notes;
+    const start = lowerBound(this.#sorted, notes[0] ?? '');
+    const isRange =
+      this.#removals === notes.length && notes.every((key, at) => key === this.#sorted[start + at]);
+    if (isRange) this.#sorted.splice(start, notes.length);
+    return isRange;
   }
 
   #place(key: string): void {

@@ -84,7 +84,7 @@ const binary = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
 /** Caches are small, because the state machine has all rows in memory. */
 const tuning = {
   cacheSize: 1 << 20,
-  writeBufferSize: 8 << 20,
+  writeBufferSize: 4 << 20,
   maxOpenFiles: 128,
   compression: false,
 } as const;
@@ -294,10 +294,12 @@ export class StorageEngine {
       if (clear) part.clear();
       for (const row of rows) {
         part.put(row);
-        rowsAdded += 1;
-        if (rowsAdded % rowsPerTurn === 0) await nextTurn();
+        if (++rowsAdded % rowsPerTurn === 0) await nextTurn();
       }
-      for (const row of removed) part.remove(row);
+      for (const row of removed) {
+        part.remove(row);
+        if (++rowsAdded % rowsPerTurn === 0) await nextTurn();
+      }
       part.finish(point);
     }
   }

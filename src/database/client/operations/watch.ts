@@ -10,7 +10,6 @@
 import { type GroupId, type LogIndex, logIndex, type NodeId } from '../../../core/model/ids.ts';
 import type { GroupChangeList, WatchOperation } from '../../../core/model/operation.ts';
 import { DsysError, ignoreFailure } from '../../../foundation/errors.ts';
-import { hashText } from '../../../foundation/wire/key-hash.ts';
 import type { Change, Changes, WatchOptions } from '../api.ts';
 import { onAbort } from '../dispatch/call.ts';
 import {
@@ -23,6 +22,7 @@ import {
   type ResultOf,
 } from '../dispatch/requests.ts';
 import { withJson } from '../json-values.ts';
+import { nameOfKey, parseCursor, type WatchPosition, WatchPositions } from './watch-cursor.ts';
 
 /** The timeout of a request. A node responds a second before it, even if there are no changes. */
 const pollMs = 2500;
@@ -48,7 +48,7 @@ export class Watch implements Changes {
   readonly #options: WatchOptions;
   readonly #abort = new AbortController();
   /** How far the caller has read in each partition, in the order of the partitions. */
-  readonly #positions = new Map<GroupId, WatchPosition>();
+  readonly #positions = new WatchPositions();
   /** How far the nodes have reported each partition. */
   readonly #reported = new Map<GroupId, LogIndex>();
   /** Where the watch began in each partition. */
@@ -290,7 +290,7 @@ export class Watch implements Changes {
 
   /** The cursor has one position when watching a key, and one per partition when watching a prefix. */
   get cursor(): string {
-    return formatCursor(this.#requests.engine.clusterId, this.#positions.values());
+    return this.#positions.format(this.#requests.engine.clusterId);
   }
 
   #fail(error: unknown): void {
@@ -325,55 +325,4 @@ function interrupted(): DsysError {
     message: 'watch was aborted by its AbortSignal',
     hint: 'continue with the cursor of the last change',
   });
-}
-
-export interface WatchPosition {
-  readonly index: LogIndex;
-  /** The hash of the last delivered key if only part of the entry was delivered, otherwise null. */
-  readonly key: string | null;
-}
-
-const shape = /^(?:([0-9a-z]+):)?(\d+(?:\+[0-9a-z]+)?(?:\.\d+(?:\+[0-9a-z]+)?)*)$/;
-
-export function nameOfKey(key: string): string {
-  return hashText(key).toString(36);
-}
-
-/**
- * Where a watch continues, as text: the cluster, and how far the watch has got in each of its partitions.
- *
- *   1x9k3zq:17            everything up to index 17 was delivered
- *   1x9k3zq:17+8fk2.230   17 is a transaction, delivered up to the key with this hash; the next partition
- *
- * `clusterId` is null when the engine does not know it. The cursor then does not name its cluster.
- */
-function formatCursor(clusterId: string | null, positions: Iterable<WatchPosition>): string {
-  const texts = Array.from(positions, ({ index, key }) =>
-    key === null ? String(index) : `${index}+${key}`,
-  );
-  const cluster = clusterId === null ? '' : `${nameOfKey(clusterId)}:`;
-  return cluster + texts.join('.');
-}
-
-export function parseCursor(
-  cursor: string,
-  clusterId: string | null,
-  partitions: number,
-): readonly WatchPosition[] {
-  const [, cluster, text = ''] = shape.exec(cursor) ?? [];
-  if (cluster !== undefined && clusterId !== null && cluster !== nameOfKey(clusterId))
-    throw invalid(
-      `${JSON.stringify(cursor)} is the cursor of another cluster: leave it out, and read the keys first`,
-    );
-  const positions = text.split('.').map((each): WatchPosition => {
-    const [index, key = null] = each.split('+');
-    return { index: logIndex(index === '' ? Number.NaN : Number(index)), key };
-  });
-  if (
-    positions.length === partitions &&
-    positions.every(({ index }) => Number.isSafeInteger(index))
-  )
-    return positions;
-  const expected = partitions === 1 ? 'one position' : `${partitions} positions`;
-  throw invalid(`${JSON.stringify(cursor)} is not a cursor of this watch: expected ${expected}`);
 }

@@ -12,7 +12,7 @@ import {
   nameOfKey,
   parseCursor,
   type WatchPosition,
-} from '../../../database/client/operations/watch.ts';
+} from '../../../database/client/operations/watch-cursor.ts';
 import { corruptions } from '../../../foundation/faults/fault.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import { checkConvergence, checkHistory } from '../../../verification/checkers/check.ts';
