@@ -9,6 +9,7 @@ import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { deleteKey, runOperation } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, fenceFlag, ifVersionFlag, yesFlag } from '../src/ui/cli/flags.ts';
+import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 import { printable } from '../src/ui/terminal/text.ts';
@@ -65,7 +66,8 @@ async function deleteMany(
   const progress = await output.phases();
   const { result: keys, durationMs } = await runOperation(
     flags,
-    (db, options) => deleteKeys(db, { ...options, prefix }, progress),
+    (db, options) =>
+      interruptible((signal) => deleteKeys(db, { ...options, prefix, signal }, progress)),
     cluster,
   ).finally(() => progress.stop());
   if (keys === 0 && looksLikePattern(prefix)) throw notAPattern(prefix, 'prefix');

@@ -12,6 +12,7 @@ import { formatAdvice } from '../src/foundation/invocation.ts';
 import { count } from '../src/foundation/phrases.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, quietFlag, yesFlag } from '../src/ui/cli/flags.ts';
+import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 
@@ -37,7 +38,9 @@ export default class Reset extends DsysCommand<typeof Reset> {
     const question = `delete all keys of cluster ${name}?`;
     if (!flags.yes) await confirmOrRefuse(question, dsys`reset --name ${name} --yes`);
     const progress = await output.phases();
-    const deleting = withConnection(cluster, (db) => deleteAllKeys(db, progress));
+    const deleting = withConnection(cluster, (db) =>
+      interruptible((signal) => deleteAllKeys(db, { signal }, progress)),
+    );
     const keys = await deleting.finally(() => progress.stop());
     for (const warning of warningsOf(cluster)) output.note(formatAdvice(warning));
     return {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { readEntries, readHeader, readRestorable } from '../../src/cluster/data/snapshot-file.ts';
+import { encodeHead } from '../../src/redis/storage/encoding.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'dsys-snapshot-'));
 const path = join(folder, 'given.jsonl');
@@ -47,6 +48,7 @@ test.each([
   expect(entries.map((entry) => Buffer.from(entry.value).toString())).toEqual([value, 'x']);
 });
 
+const head = encodeHead({ type: 'list', log: 'l', segment: 's', sealedBytes: 9, tail: '' });
 const plain = { key: 'b', text: '' };
 
 test.each([
@@ -68,6 +70,10 @@ test.each([
   ['line 3: b expires in more than a year', fileWith({ ...plain, expiresAt: '9999-01-01T00:00Z' })],
   ['line 3 has siblings', fileWith({ ...plain, siblings: [plain, plain] })],
   ['line 3: "siblings" must be a list', fileWith({ ...plain, key: 'c', siblings: [null] })],
+  [
+    'lacks parts of the Redis collection "b"',
+    fileWith({ key: 'b', bytes: head.toString('base64') }),
+  ],
   ['it has 2 of 3 keys', fileWith(plain, { keys: 3 })],
 ])('%s', async (message, content) => {
   await expect(validate(content)).rejects.toThrow(message);

@@ -50,10 +50,11 @@ export async function deleteKeys(
 /** Returns false if each key needs a request of its own. */
 async function deleteRanges(db: Deleter, options: Options, onDeleted: OnDeleted): Promise<boolean> {
   const { prefix = '', consistency } = options;
-  if (db.deleteRange === undefined || consistency === 'one' || !isUserKey(prefix)) return false;
+  const deleteRange = db.deleteRange?.bind(db);
+  if (deleteRange === undefined || consistency === 'one' || !isUserKey(prefix)) return false;
   try {
     for (const range of listUserRanges(prefix))
-      await db.deleteRange?.({ ...options, ...range, onDeleted });
+      await deleteRange({ ...options, ...range, onDeleted });
     return true;
   } catch (cause) {
     // The refusals of PBFT, of a cluster in a rolling upgrade, and of a node that does not know the request.
@@ -75,9 +76,10 @@ function deleteSingly(db: Deleter, { prefix = '', ...options }: Options, onDelet
 /** Also deletes what the Redis gateway has stored for itself. */
 export async function deleteAllKeys(
   db: Deleter & Pick<Db, 'transaction'>,
+  options?: Pick<Options, 'signal'>,
   progress?: WaitProgress,
 ): Promise<number> {
-  const count = await deleteKeys(db, {}, progress);
+  const count = await deleteKeys(db, options, progress);
   await deleteUnusedParts(db);
   return count;
 }

@@ -28,7 +28,7 @@ import {
 } from './entry-lines.ts';
 import type { DataWarning } from './remarks.ts';
 import { expectUnique } from './repeated-keys.ts';
-import { isUserKey } from './user-entries.ts';
+import { CollectionCheck, isUserKey } from './user-entries.ts';
 
 /** The version of the file format. Increase it when the meaning of the lines changes. */
 const format = 1;
@@ -75,10 +75,12 @@ export async function* readValidEntries(
   check?: (entry: MovedEntry) => void,
 ): Pages<MovedEntry> {
   let count = 0;
+  const collections = new CollectionCheck();
   try {
     for await (const page of expectUnique(readEntries(path), () => readEntries(path))) {
       for (const entry of page) {
         if (isUserKey(entry.key)) count += 1;
+        collections.add(entry);
         check?.(entry);
       }
       yield page;
@@ -88,6 +90,9 @@ export async function* readValidEntries(
   }
   if (count !== header.keys)
     throw damaged(path, `it has ${count} of ${header.keys} keys that its first line announces`);
+  const incomplete = collections.findIncomplete();
+  if (incomplete !== undefined)
+    throw damaged(path, `it lacks parts of the Redis collection ${JSON.stringify(incomplete)}`);
 }
 
 export async function readHeader(path: string): Promise<Header> {

@@ -8,6 +8,7 @@ import type { RangeOptions } from '../../database/client/operations/range-delete
 import { type PagedEntry, pagesOf } from '../../database/client/scan-pages.ts';
 import { internalPrefix, isPartOfLog } from '../../database/client/validation/reserved-keys.ts';
 import { argumentError, DsysError } from '../../foundation/errors.ts';
+import { ifPossible } from '../../foundation/if-possible.ts';
 import type { Pages } from '../../foundation/pages.ts';
 import {
   afterInternalKeys,
@@ -179,6 +180,28 @@ export async function* exportSaved<Saved extends Pick<Entry, 'key' | 'value'>>(
 export function stageOf(entry: Pick<Entry, 'key' | 'value'>): number {
   if (entry.key.startsWith(registrationPrefix)) return 2;
   return isLargeCollection(entry) ? 1 : 0;
+}
+
+/** Finds the large collections in a file that lack some of their segments, which no header counts. */
+export class CollectionCheck {
+  readonly #heads = new Map<string, LogHead>();
+  /** By log. */
+  readonly #bytes = new Map<string, number>();
+
+  add({ key, value }: Pick<Entry, 'key' | 'value'>): void {
+    const head = isInternal(key) ? null : decodeHead(value);
+    if (head !== null) this.#heads.set(key, head);
+    if (!isInternal(key) || key.startsWith(registrationPrefix)) return;
+    const log = logOfKey(key);
+    const bytes = ifPossible(() => decodeSegment('', value).bytes.length) ?? 0;
+    this.#bytes.set(log, (this.#bytes.get(log) ?? 0) + bytes);
+  }
+
+  findIncomplete(): string | undefined {
+    return this.#heads
+      .entries()
+      .find(([, { log, sealedBytes }]) => (this.#bytes.get(log) ?? 0) < sealedBytes)?.[0];
+  }
 }
 
 function damaged(key: string): DsysError {

@@ -297,7 +297,7 @@ export function ownBytes(value: Uint8Array): Uint8Array {
 }
 
 /** A copy of such bytes would free little memory. */
-export function isMostOfBuffer({ buffer, byteLength }: Uint8Array): boolean {
+function isMostOfBuffer({ buffer, byteLength }: Uint8Array): boolean {
   return buffer.byteLength - byteLength <= byteLength / 16;
 }
 

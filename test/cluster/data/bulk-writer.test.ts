@@ -1,8 +1,10 @@
 // Tests the batches of a copy, and its count after a failure at moments that real clusters reach only by
 // chance (moves.ts).
 
+import { Readable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
 import { writeEntries } from '../../../src/cluster/data/bulk-writer.ts';
+import type { MovedEntry } from '../../../src/cluster/data/entry.ts';
 import { batchKeysMax, EntrySpool } from '../../../src/cluster/data/entry-spool.ts';
 import { Remarks } from '../../../src/cluster/data/remarks.ts';
 import { noProgress, yieldToEventLoop } from '../../../src/cluster/wait-until.ts';
@@ -32,10 +34,12 @@ test('the spool returns each entry once, in small batches of one partition, and 
   );
   const spool = new EntrySpool(3);
   onTestFinished(() => spool.directory.remove());
-  await spool.write([[registration], plain]);
-  const [first, ...later] = await Promise.all(spool.stages.map((each) => Array.fromAsync(each)));
+  await spool.write(Readable.from([[registration], plain]));
+  const [first = [], ...later] = await Promise.all(
+    spool.stages.map((each) => Array.fromAsync(each)),
+  );
   expect(later).toEqual([[], [[registration]]]);
-  const byKey = (entries: typeof plain) =>
+  const byKey = (entries: readonly MovedEntry[]) =>
     new Map(entries.map(({ key, value }) => [key, value.toString()]));
   expect([first.flat().length, byKey(first.flat())]).toEqual([plain.length, byKey(plain)]);
   for (const batch of first) {

@@ -2,15 +2,18 @@
 
 import { expect, test, vi } from 'vitest';
 import { deleteKeys } from '../../../src/cluster/data/delete-keys.ts';
+import { noProgress } from '../../../src/cluster/wait-until.ts';
 import { features } from '../../../src/core/model/control-row.ts';
+import { nodeId, tick } from '../../../src/core/model/ids.ts';
 import type { Db } from '../../../src/database/client/api.ts';
+import { recordedDb } from '../../../src/database/client/recording-client.ts';
 import { inCluster } from '../../database/client/simulated.ts';
 
 const inside = Array.from({ length: 30 }, (_, at) => `job:${at + 10}`);
 const outside = ['job', 'job;', 'user:1'];
 const small = { partitions: 3, limits: { scanEntriesMax: 4 } };
 
-const silentNode = { kind: 'kill', node: 'node3', at: 1, for: 1900 };
+const silentNode = { kind: 'kill', node: nodeId('node3'), at: tick(1), for: 1900 } as const;
 
 const fill = (db: Db) => Promise.all([...inside, ...outside].map((key) => db.put(key, 'v')));
 const keysIn = (db: Db) => Array.fromAsync(db.scan(), ({ key }) => key);
@@ -41,12 +44,26 @@ test('keys are deleted one by one while some node may not know range deletes', (
     { ...small, featureLevel: features.rangeDeletes - 1, faults: [silentNode] },
   ));
 
-test('a failure says how many keys are gone', () =>
-  inCluster(async (db, { openDatabase }) => {
+test('all keys are deleted although a recording begins meanwhile', () =>
+  inCluster(async (db) => {
+    await Promise.all([fill(db), db.put('ü', 'after the internal keys')]);
+    let isOn = false;
+    const recorded = recordedDb(db, { client: '1', write: () => undefined, isOn: () => isOn });
+    const begin = () => {
+      isOn = true;
+    };
+    expect(await deleteKeys(recorded, {}, { ...noProgress, begin })).toBe(34);
+    expect(await keysIn(db)).toEqual([]);
+  }, small));
+
+test('an interruption says how many keys are gone', () =>
+  inCluster(async (db) => {
     await fill(db);
-    const command = openDatabase();
-    const progress = { begin: () => void command.close() };
-    const error = await deleteKeys(command, {}, progress).catch((cause) => cause);
+    const controller = new AbortController();
+    const progress = { ...noProgress, begin: () => controller.abort() };
+    const error = await deleteKeys(db, { signal: controller.signal }, progress).catch(
+      (cause) => cause,
+    );
     expect(error.message).toContain(`keys deleted before that: ${error.details.deleted}`);
     expect(error.details.deleted).toBeGreaterThan(0);
     expect((await keysIn(db)).length).toBeLessThanOrEqual(33 - error.details.deleted);

@@ -5,6 +5,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ApplyResult } from '../../../src/core/data/partition.ts';
+import { firstKeyOf } from '../../../src/core/data/ranges.ts';
 import type { DataCommand, WriteCommand } from '../../../src/core/model/command.ts';
 import type { Timestamp } from '../../../src/core/model/ids.ts';
 import {
@@ -118,7 +119,8 @@ function noise(position: number, hlc: Timestamp): DataCommand {
   };
 }
 
-const valueAfter = (script: Script, command: WriteCommand) => script.value(command.operation.key);
+const valueAfter = (script: Script, command: WriteCommand) =>
+  script.value(firstKeyOf(command.operation));
 
 /** Applies a command and compares the result with all executions so far. */
 function applyAndCheck(
@@ -128,7 +130,7 @@ function applyAndCheck(
 ): ApplyResult {
   const result = script.apply(command);
   if (command.kind !== 'write') return result;
-  const name = command.operation.key;
+  const name = firstKeyOf(command.operation);
   const known = executed.get(name);
   if (result.kind === 'session-expired') {
     expect(valueAfter(script, command)).toBe(known === undefined ? null : '1');

@@ -3,6 +3,7 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { groupId, logIndex } from '../../../src/core/model/ids.ts';
+import type { DeletedRange } from '../../../src/core/model/key-range.ts';
 import { limits } from '../../../src/core/model/limits.ts';
 import { at, bytes, delRange, put, restored, rowsOf, Script, session } from './script.ts';
 
@@ -33,8 +34,10 @@ test('entries that follow each other delete the keys of the range once, and no o
           key.startsWith(prefix) && (before === null || key < before);
         const inside = keys.filter(isInside).sort();
         const counts = [];
-        for (let from = prefix; from !== null;) {
-          const { count, next } = script.write(delRange(prefix, { from, before, limit }));
+        for (let from: string | null = prefix; from !== null;) {
+          const { count, next } = script.write(
+            delRange(prefix, { from, before, limit }),
+          ) as DeletedRange;
           counts.push(count);
           from = next;
         }

@@ -2,6 +2,7 @@
 // random moments, and the result is compared with what the cluster has really committed.
 
 import { expect, test } from 'vitest';
+import { contains } from '../../../src/core/data/ranges.ts';
 import type { ItemRow } from '../../../src/core/model/applied-state.ts';
 import { type GroupId, logIndex } from '../../../src/core/model/ids.ts';
 import type { Change } from '../../../src/core/model/operation.ts';
@@ -9,6 +10,7 @@ import { pick, seededRandom } from '../../../src/core/model/random.ts';
 import { transactionName } from '../../../src/core/model/transaction.ts';
 import {
   endOfLog,
+  listDeletedRanges,
   type RescuedPartition,
   type SurvivingReplica,
 } from '../../../src/core/rescue/partition.ts';
@@ -39,7 +41,12 @@ function readImages({ name, disk }: Machine, acknowledged: Map<string, number>):
     const stored = items.takeRest();
     const find = (key: string) => stored.find((row) => row.key === key) ?? null;
     const index = acknowledged.get(`${name} ${replica.group}`) ?? 0;
-    return { ...replica, node: name, tombstones, stored, find, acknowledged: index };
+    const ranges = listDeletedRanges(replica);
+    const rangeKeys = stored
+      .map(({ key }) => key)
+      .filter((key) => ranges.some((each) => contains(each, key)))
+      .sort();
+    return { ...replica, node: name, tombstones, rangeKeys, stored, find, acknowledged: index };
   });
 }
 

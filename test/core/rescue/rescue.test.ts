@@ -8,7 +8,17 @@ import { groupId, logIndex, nodeId, term } from '../../../src/core/model/ids.ts'
 import type { SurvivingReplica } from '../../../src/core/rescue/partition.ts';
 import { rescue } from '../../../src/core/rescue/rescue.ts';
 import { hashText } from '../../../src/foundation/wire/key-hash.ts';
-import { at, bytes, put, rowsOf, Script, session, tentative, text } from '../data/script.ts';
+import {
+  at,
+  bytes,
+  delRange,
+  put,
+  rowsOf,
+  Script,
+  session,
+  tentative,
+  text,
+} from '../data/script.ts';
 import { memberOf } from '../node/world.ts';
 
 const group = groupId(1);
@@ -87,6 +97,26 @@ test('finishes a committed transaction', () => {
 test('names a committed transaction that a surviving log lacks', () => {
   const { partialTransactions } = rescueFrom(committed, { ...replica('a', 1, 1), group: other });
   expect(partialTransactions).toMatchObject([{ keys: ['x'], missing: [other] }]);
+});
+
+test('deletes the stored keys of a range, which the log does not name', () => {
+  const script = new Script();
+  for (const key of ['k1', 'k2']) script.write(put(key, 'old'));
+  const stored = rowsOf(script.partition).filter((row) => row.kind === 'item');
+  const logged = withLog({
+    kind: 'write',
+    operation: delRange('k', { limit: 1 }),
+    session: txn,
+    hlc,
+  });
+  const find = (key: string) => stored.find((row) => row.key === key) ?? null;
+  const { partitions } = rescue(
+    [{ ...logged, rangeKeys: ['k1', 'k2'], find }],
+    bootstrap,
+    hashText,
+  );
+  const values = ['k1', 'k2'].map((key) => text(partitions.get(group)?.state.read(key)?.value));
+  expect(values).toEqual([null, 'old']);
 });
 
 test('keeps the siblings of a stored key', () => {

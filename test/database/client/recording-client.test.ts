@@ -6,6 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Db } from '../../../src/database/client/api.ts';
+import type {
+  RangeDeleter,
+  RangeOptions,
+} from '../../../src/database/client/operations/range-deletes.ts';
 import {
   cachedBriefly,
   noticeMsMax,
@@ -51,15 +55,18 @@ function recordedStore() {
 it('deletes no range while it records, and excludes one that was under way when it began', async () => {
   const store = new MemoryStore();
   let isOn = false;
-  const deleteRange = async ({ onDeleted }) => {
+  const deleteRange = async ({ onDeleted }: RangeOptions) => {
     isOn = true;
     await db.put('job:1', 'v');
     await db.put('other', 'v');
     await store.db.del('job:1');
     onDeleted(1);
   };
-  const db = recordedDb({ ...store.db, deleteRange }, { write, client: '1/1', isOn: () => isOn });
-  await db.deleteRange({ prefix: 'job:', onDeleted: () => undefined });
+  const db: Db & Partial<RangeDeleter> = recordedDb(
+    { ...store.db, deleteRange },
+    { write, client: '1/1', isOn: () => isOn },
+  );
+  await db.deleteRange?.({ prefix: 'job:', onDeleted: () => undefined });
   expect(db.deleteRange).toBeUndefined();
   for (const key of ['job:1', 'other']) await db.get(key);
   const { operations, evidence } = verdict().result;

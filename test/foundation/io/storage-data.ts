@@ -1,5 +1,6 @@
 // Test data for storages: entries, records, batches, rows and snapshots.
 
+import { firstKeyOf } from '../../../src/core/data/ranges.ts';
 import type {
   AppliedPoint,
   ItemRow,
@@ -128,7 +129,7 @@ export function rowOf(from: Entry): ItemRow {
   const { operation } = payload.command;
   const value = operation.kind === 'put' ? operation.value : null;
   const version = { index, term: inTerm, vector: {}, hlc: zeroTimestamp };
-  return { kind: 'item', key: operation.key, value, version, dot: null };
+  return { kind: 'item', key: firstKeyOf(operation), value, version, dot: null };
 }
 
 /** The rows that result from applying all entries. */

@@ -178,7 +178,7 @@ describe('accepted requests', () => {
         const frame = decodeRequests(encodeRequests({ clusterId, requests }), { clusterId });
         if (frame.kind !== 'frame') throw new Error(frame.detail);
         const partition = newPartition();
-        const replies = frame.requests.flatMap(({ id, operation, session }, i) => {
+        const replies = frame.requests.flatMap(({ id, operation, session }, i): object[] => {
           const isWrite = ['put', 'delete', 'increment', 'delete-range'].includes(operation.kind);
           if (session === null || !isWrite) return [];
           const write = { kind: 'write', operation, session, hlc: session.issuedAt } as DataCommand;

@@ -96,6 +96,7 @@ interface Candidacies {
   readonly preVotes: DefaultMap<string, Set<NodeId>>;
   /** The elections, as `group term`, that a leader has requested in order to transfer its leadership. */
   readonly transfers: Set<string>;
+  lastGroup: GroupId | null;
 }
 
 /**
@@ -110,6 +111,7 @@ export class VoteRequests implements Invariant {
     objections: new Objections(),
     preVotes: new DefaultMap(() => new Set()),
     transfers: new Set(),
+    lastGroup: null,
   }));
 
   constructor(configurations: ConfigurationRules) {
@@ -123,14 +125,19 @@ export class VoteRequests implements Invariant {
   /**
    * Looks at the replica before it handles each message of its group. The message may change a candidate's
    * log or end its candidacy, and afterwards we could not tell whether its vote requests were justified.
+   * A new connection can end a candidacy too, so it also looks at the replica that got the previous input.
    */
   onInput(machine: MachineView, input: Input): void {
+    const candidacies = this.#nodes.get(machine);
+    if (candidacies.lastGroup !== null) this.#observe(machine, candidacies.lastGroup);
+    candidacies.lastGroup = null;
     if (input.kind !== 'message' || input.message.kind !== 'group') return;
     const { group, message } = input.message;
+    candidacies.lastGroup = group;
     if (message.kind === 'timeout-now') {
-      this.#nodes.get(machine).transfers.add(`${group} ${message.term + 1}`);
+      candidacies.transfers.add(`${group} ${message.term + 1}`);
     } else if (message.kind === 'vote' && message.pre && message.granted) {
-      this.#nodes.get(machine).preVotes.get(`${group} ${message.term}`).add(input.from);
+      candidacies.preVotes.get(`${group} ${message.term}`).add(input.from);
     }
     this.#observe(machine, group);
   }
