@@ -16,7 +16,7 @@ import type { DiskFailure, DurableFile, Files } from './files.ts';
 const flushBytesMax = 4 << 20;
 /** Larger blocks are encoded in a buffer of their own. */
 const scratchBytes = 1 << 18;
-/** The next segment has room for this many blocks like the last, up to as many times the usual size. */
+/** The next segment has room for this many large blocks, up to as many times the usual size. */
 const spareBlocks = 8;
 
 interface WalOptions {
@@ -172,8 +172,8 @@ export class Wal {
     if (segment.end <= segment.size / 4) return;
     // With large values, a segment of the usual size would hold one block at most.
     const { segmentBytes } = this.#options;
-    const size = Math.min(Math.max(segmentBytes, spareBlocks * bytes), spareBlocks * segmentBytes);
-    this.#spare.prepare(segment.number + 1, size);
+    const large = bytes > scratchBytes ? spareBlocks * Math.min(bytes, segmentBytes) : 0;
+    this.#spare.prepare(segment.number + 1, Math.max(segmentBytes, large));
   }
 
   /**
