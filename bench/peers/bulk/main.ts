@@ -57,6 +57,13 @@ class Round {
       const found = await side.scan(prefix);
       return () => found;
     };
+    // These come first, because etcd stays slow after it has deleted many keys.
+    for (const each of smallOperations.filter(({ row }) => this.#isWanted(row)))
+      this.measured.push({
+        side: side.name,
+        row: each.row,
+        ms: await timeSmallOperation(side, each),
+      });
     // A later row needs the data, so it is loaded in any case. The first scan checks it.
     await this.#time('load', null, () => side.load(data, csv), { isNeeded: true });
     await this.#time('first scan, library', all, scan, { isNeeded: true });
@@ -78,12 +85,6 @@ class Round {
       side.deletePrefix(tenth).then(() => stored(tenth)),
     );
     await this.#time('reset', new Tally(), () => side.reset().then(() => stored(prefix)));
-    for (const each of smallOperations.filter(({ row }) => this.#isWanted(row)))
-      this.measured.push({
-        side: side.name,
-        row: each.row,
-        ms: await timeSmallOperation(side, each),
-      });
   }
 
   async #time(
