@@ -53,6 +53,13 @@ test('entries that follow each other delete the keys of the range once, and no o
   );
 });
 
+test('a scan after a long range has exactly the keys around it', () => {
+  const keys = Array.from({ length: 60 }, (_, n) => `k${n + 10}`);
+  const script = filled('a', ...keys, 'z');
+  expect(script.write(delRange('k'))).toMatchObject({ count: keys.length, next: null });
+  expect(keysOf(script)).toEqual(['a', 'z']);
+});
+
 test('an entry takes fewer keys if they are long', () => {
   const keys = Array.from({ length: 20 }, (_, n) => String(n + 10).padEnd(4096, 'k'));
   const count = limits.deletedKeysLengthMax / 4096;
