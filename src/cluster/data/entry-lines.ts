@@ -23,7 +23,9 @@ export interface Line {
 export const savedFields = ['key', 'text', 'bytes', 'expiresAt', 'siblings'];
 
 export function formatEntry(entry: Omit<Entry, 'version' | 'json'>): string {
-  const { key, expiresAt, siblings } = entry;
+  const { key, text, expiresAt, siblings } = entry;
+  // V8 takes less than half the time for an object without undefined fields.
+  if (text !== null && !expiresAt && !siblings) return JSON.stringify({ key, text });
   return JSON.stringify({ key, ...encoded(entry), expiresAt, siblings: siblings?.map(encoded) });
 }
 

@@ -1,9 +1,10 @@
 // Keeps the entries of a copy or restore in a temporary file, so that the source is read only once: all of
 // them are checked before the first is written, and they may not fit in memory.
 //
-// They come back in batches, one partition after the other. A batch then takes one log entry and no two-phase
-// commit, and the nodes work on few partitions at a time, which spares their caches and LevelDB's compaction.
+// They come back in batches, one partition after the other, and in sorted runs. A batch then takes one log
+// entry and no two-phase commit. The nodes have little to sort, and keep neighboring keys together in memory.
 
+import { readSync } from 'node:fs';
 import { open, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,12 +19,19 @@ import { stageOf } from './user-entries.ts';
 export const batchKeysMax = 128;
 /** Limits the memory of the batches that are being filled or sent. A larger entry is a batch of its own. */
 const batchBytesMax = 128 << 10;
+/** Limits the memory of the entries that are sorted together. */
+const runBytesMax = 4 << 20;
+
+/** Where a batch is in the file. */
+interface Place {
+  readonly position: number;
+  readonly size: number;
+}
 
 interface Bucket {
-  /** The entries that are not in the file yet. */
-  entries: MovedEntry[];
-  bytes: number;
-  readonly batches: { readonly position: number; readonly size: number }[];
+  /** Has the entries that are not in the file yet. */
+  readonly batcher: Batcher;
+  readonly places: Place[];
 }
 
 export class EntrySpool {
@@ -46,19 +54,35 @@ export class EntrySpool {
     await writeFile(this.#path, this.#serialize(pages));
   }
 
+  /** All batches, unsorted. */
+  get batches(): Pages<MovedEntry> {
+    return this.#read(this.#buckets.flatMap(({ places }) => places));
+  }
+
   /** The batches of each stage (user-entries.ts). */
   get stages(): Pages<MovedEntry>[] {
     const count = this.#partitions;
     return Array.from({ length: Math.ceil(this.#buckets.length / count) }, (_, stage) =>
-      this.#read(this.#buckets.slice(stage * count, (stage + 1) * count)),
+      this.#readSorted(this.#buckets.slice(stage * count, (stage + 1) * count)),
     );
   }
 
-  async *#read(buckets: readonly Bucket[]): Pages<MovedEntry> {
+  /** Reads synchronously, because waking a thread takes longer than reading a batch. */
+  async *#read(places: readonly Place[]): Pages<MovedEntry> {
     await using file = await open(this.#path);
-    for (const { position, size } of buckets.flatMap(({ batches }) => batches)) {
-      const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(size), { position });
+    for (const { position, size } of places) {
+      const buffer = Buffer.allocUnsafe(size);
+      const bytesRead = readSync(file.fd, buffer, { position });
       yield toEntries(deserialize(buffer.subarray(0, bytesRead)));
+    }
+  }
+
+  async *#readSorted(buckets: readonly Bucket[]): Pages<MovedEntry> {
+    for (const places of buckets.flatMap(({ places }) => inRuns(places))) {
+      const run = ([] as MovedEntry[]).concat(...(await Array.fromAsync(this.#read(places))));
+      run.sort((a, b) => (a.key < b.key ? -1 : 1));
+      const batcher = new Batcher();
+      yield* [...run.flatMap((entry) => batcher.add(entry)), ...batcher.take()];
     }
   }
 
@@ -67,30 +91,54 @@ export class EntrySpool {
       const full: Buffer[] = [];
       for (const entry of page) {
         const at = stageOf(entry) * this.#partitions + groupOfKey(entry.key, this.#partitions) - 1;
-        const bucket = this.#buckets[at] ?? { entries: [], bytes: 0, batches: [] };
+        const bucket = this.#buckets[at] ?? { batcher: new Batcher(), places: [] };
         this.#buckets[at] = bucket;
-        const bytes = Buffer.byteLength(entry.key) + entry.value.length;
-        const isFull =
-          bucket.entries.length === batchKeysMax || bucket.bytes + bytes > batchBytesMax;
-        if (isFull) full.push(...this.#takeBatch(bucket));
-        bucket.entries.push(entry);
-        bucket.bytes += bytes;
-        if (bucket.bytes > batchBytesMax) full.push(...this.#takeBatch(bucket));
+        for (const batch of bucket.batcher.add(entry)) full.push(this.#place(batch, bucket));
       }
       if (full.length > 0) yield Buffer.concat(full);
     }
-    yield* this.#buckets.flatMap((bucket) => this.#takeBatch(bucket));
+    yield* this.#buckets.flatMap((bucket) =>
+      bucket.batcher.take().map((batch) => this.#place(batch, bucket)),
+    );
   }
 
-  #takeBatch(bucket: Bucket): Buffer[] {
-    if (bucket.entries.length === 0) return [];
-    const bytes = serialize(toColumns(bucket.entries));
-    bucket.batches.push({ position: this.#size, size: bytes.length });
-    bucket.entries = [];
-    bucket.bytes = 0;
+  #place(batch: readonly MovedEntry[], { places }: Bucket): Buffer {
+    const bytes = serialize(toColumns(batch));
+    places.push({ position: this.#size, size: bytes.length });
     this.#size += bytes.length;
-    return [bytes];
+    return bytes;
   }
+}
+
+class Batcher {
+  #entries: MovedEntry[] = [];
+  #bytes = 0;
+
+  /** Returns the batches that are full. */
+  add(entry: MovedEntry): MovedEntry[][] {
+    const bytes = Buffer.byteLength(entry.key) + entry.value.length;
+    const isFull = this.#entries.length === batchKeysMax || this.#bytes + bytes > batchBytesMax;
+    const full = isFull ? this.take() : [];
+    this.#entries.push(entry);
+    this.#bytes += bytes;
+    return bytes > batchBytesMax ? [...full, ...this.take()] : full;
+  }
+
+  take(): MovedEntry[][] {
+    const entries = this.#entries;
+    this.#entries = [];
+    this.#bytes = 0;
+    return entries.length === 0 ? [] : [entries];
+  }
+}
+
+function inRuns(places: readonly Place[]): Place[][] {
+  let bytes = 0;
+  const runs = Map.groupBy(places, ({ size }) => {
+    bytes += size;
+    return Math.floor(bytes / runBytesMax);
+  });
+  return [...runs.values()];
 }
 
 /** V8 serializes a few long arrays several times faster than many objects and buffers. */

@@ -23,6 +23,8 @@ import { type Cluster, kindOf } from '../cluster.ts';
 import type { ExportedEntry } from './user-entries.ts';
 
 export interface MovedEntry extends Pick<Entry, 'key' | 'value' | 'expiresAt'> {
+  /** The value as text, if the source has decoded it already. */
+  readonly text?: string | null;
   readonly siblings?: readonly Pick<ReadResult, 'value' | 'text'>[];
   /** Only if the entry comes from a file. */
   readonly line?: number | undefined;

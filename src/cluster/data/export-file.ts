@@ -2,7 +2,7 @@
 // temporary file first. So a table has only the columns that it needs, and if the source fails, a pipe gets
 // nothing.
 
-import { accessSync, constants, createReadStream, existsSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { argumentError, usageError } from '../../foundation/errors.ts';
@@ -11,7 +11,7 @@ import { LineFile } from '../processes/line-file.ts';
 import type { WaitProgress } from '../wait-until.ts';
 import { hasExpired, type MovedEntry, nameOf } from './entry.ts';
 import { readLines } from './entry-lines.ts';
-import { FileDraft } from './file-draft.ts';
+import { FileDraft, pieceBytes, readPieces } from './file-draft.ts';
 import { type ExportFormat, exportFormats, type Format, formatOfName } from './formats.ts';
 import { jsonFields } from './json-fields.ts';
 import { type DataWarning, Remarks } from './remarks.ts';
@@ -30,8 +30,6 @@ export interface Exporting {
   /** Writes to stdout, and resolves when that can take more. */
   print(piece: string | Uint8Array): Promise<void>;
 }
-
-const pieceBytes = 1 << 20;
 
 /** Checks the destination, so that a mistake is found before the source is read. */
 export function expectExportFile(path: string, named: Format | undefined): ExportFile {
@@ -131,7 +129,7 @@ export class ExportDraft extends FileDraft {
     if (this.#separator !== null) return yield* this.#rows(this.#separator);
     const isArray = this.#file.format === 'json';
     if (isArray) yield '[\n';
-    yield* createReadStream(this.#records, { highWaterMark: pieceBytes });
+    yield* readPieces(this.#records);
     if (isArray) yield ']\n';
   }
 

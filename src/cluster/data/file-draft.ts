@@ -1,13 +1,15 @@
 // Writes a file that appears only when it is complete and durable, because the user may delete the cluster
 // right afterwards. Until then, a file with the same name stays as it is, however this process ends.
 
-import { existsSync, realpathSync } from 'node:fs';
+import { createReadStream, existsSync, realpathSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { isSystemError, noRoomCodes, syncAll } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
+
+export const pieceBytes = 1 << 20;
 
 export class FileDraft {
   /** For temporary files. It is next to the file, because a rename cannot cross file systems. */
@@ -27,6 +29,10 @@ export class FileDraft {
     await rename(whole, this.#path);
     await syncAll([dirname(this.#path)]);
   }
+}
+
+export function readPieces(path: string): AsyncIterable<Buffer> {
+  return createReadStream(path, { highWaterMark: pieceBytes });
 }
 
 /** Runs work that writes below TMPDIR, and says so if it fails. */

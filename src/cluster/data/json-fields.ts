@@ -15,12 +15,12 @@ export function jsonValue(
 }
 
 export function jsonFields(
-  held: Pick<ReadResult, 'value'> & Pick<MovedEntry, 'expiresAt' | 'siblings'>,
+  held: Pick<ReadResult, 'value'> & Pick<MovedEntry, 'text' | 'expiresAt' | 'siblings'>,
 ) {
   const siblings = held.siblings?.map(({ value }) => jsonValue(value));
   const siblingEncodings = siblings?.map(({ encoding }) => encoding ?? null);
   return {
-    ...jsonValue(held.value),
+    ...jsonValue(held.value, held.text),
     ...(held.expiresAt && { expiresAt: held.expiresAt.toISOString() }),
     ...(siblings && { siblings: siblings.map(({ value }) => value) }),
     ...(siblingEncodings?.includes('base64') && { siblingEncodings }),

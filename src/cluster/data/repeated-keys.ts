@@ -7,8 +7,9 @@ import { type MovedEntry, nameOf } from './entry.ts';
 import { badLine } from './entry-lines.ts';
 
 /** With a million different keys, one file in a hundred needs the second reading. */
-const filterBits = 2 ** 27;
-const hashesPerKey = 5;
+const filterBytes = 16 << 20;
+const blockBytes = 128;
+const hashesPerKey = 8;
 const suspectsMax = 100_000;
 
 /** Passes the pages on. Throws if a key occurs twice, at the latest after the last page. */
@@ -16,7 +17,7 @@ export async function* expectUnique(
   pages: Pages<MovedEntry>,
   readAgain: () => Pages<MovedEntry>,
 ): Pages<MovedEntry> {
-  const filter = new Uint8Array(filterBits / 8);
+  const filter = new Uint8Array(filterBytes);
   const suspects = new Set<string>();
   for await (const page of pages) {
     for (const { key } of page) if (!addTo(filter, key)) suspects.add(key);
@@ -29,17 +30,18 @@ export async function* expectUnique(
   if (suspects.size > 0) await refuseRepeats(suspects, readAgain());
 }
 
-/** Returns true if the key is certainly new. */
+/** Returns true if the key is certainly new. Its bits are in one block, so that it misses the cache once. */
 function addTo(filter: Uint8Array, key: string): boolean {
   const digest = hash('sha1', key, 'latin1');
+  const number = (at: number) => (digest.charCodeAt(2 * at) << 8) | digest.charCodeAt(2 * at + 1);
+  const block = ((number(0) * 2 ** 16 + number(1)) % (filterBytes / blockBytes)) * blockBytes;
   let isNew = false;
-  for (let at = 0; at < hashesPerKey; at++) {
-    let word = 0;
-    for (let byte = 4 * at; byte < 4 * at + 4; byte++) word = (word << 8) | digest.charCodeAt(byte);
-    const bit = word & (filterBits - 1);
-    const byte = filter[bit >> 3] ?? 0;
-    filter[bit >> 3] = byte | (1 << (bit & 7));
-    isNew ||= filter[bit >> 3] !== byte;
+  for (let at = 2; at < 2 + hashesPerKey; at++) {
+    const bit = number(at) % (8 * blockBytes);
+    const place = block + (bit >> 3);
+    const byte = filter[place] ?? 0;
+    filter[place] = byte | (1 << (bit & 7));
+    isNew ||= filter[place] !== byte;
   }
   return isNew;
 }

@@ -1,14 +1,13 @@
 // Writes the file of a snapshot without keeping its keys in memory. The first line has their number, so they
 // go to a temporary file first.
 
-import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import type { Pages } from '../../foundation/pages.ts';
 import { LineFile } from '../processes/line-file.ts';
 import type { WaitProgress } from '../wait-until.ts';
 import { checkEntry, type StoreRules } from './entry.ts';
 import { formatEntry } from './entry-lines.ts';
-import { FileDraft } from './file-draft.ts';
+import { FileDraft, readPieces } from './file-draft.ts';
 import { Remarks } from './remarks.ts';
 import { type ExportedEntry, isUserKey } from './user-entries.ts';
 
@@ -42,6 +41,6 @@ export class SnapshotDraft extends FileDraft {
   }
 
   async finish(header: string): Promise<void> {
-    await this.publish(`${header}\n`, createReadStream(this.#entries));
+    await this.publish(`${header}\n`, readPieces(this.#entries));
   }
 }

@@ -90,13 +90,16 @@ export async function* readTable(
     if (entry === null) return [];
     if (isFirst && mayBeHeader) remarks.add('no-header', nameOf({ key: entry.key, line }));
     isFirst = false;
-    return { line, ...entry };
+    return Object.assign(entry, { line });
   };
   for await (const rows of readRows(path, options, dialect)) yield rows.flatMap(toEntry);
 }
 
 function repeatsHeader(row: Row, names: readonly string[], { key }: FileOptions): boolean {
-  return key === undefined ? isHeader(namesOf(row)) : namesOf(row).join() === names.join();
+  // Most rows differ in their first cell, and their others may be long.
+  if (key !== undefined && columnName(row.cells[0] ?? '') !== names[0]) return false;
+  if (key !== undefined) return namesOf(row).join() === names.join();
+  return row.cells.some((cell) => /^\s*"?key"?\s*$/i.test(cell)) && isHeader(namesOf(row));
 }
 
 function keyAndValue(header: Row | undefined, remarks: Remarks): Columns {

@@ -353,7 +353,7 @@ function validateTransaction(
 ): string | null {
   if (parts.length === 0) return 'the transaction is empty';
   const keys = parts.flatMap(({ part }) => [...part.reads, ...part.writes].map(({ key }) => key));
-  const distinct = new Set(keys).size;
+  const distinct = keys.length > limits.transactionKeysMax ? new Set(keys).size : keys.length;
   const bytes = parts.reduce((sum, { part }) => sum + partBytes(part), 0);
   if (distinct > limits.transactionKeysMax)
     return `the transaction has ${distinct} keys; the maximum is ${limits.transactionKeysMax}`;

@@ -94,7 +94,8 @@ export class KeyOrder {
     for (const key of notes) {
       for (const end = lowerBound(old, key); at < end; at++) merged.push(old[at] as string);
       if (old[at] === key) at += 1;
-      if (key !== merged.at(-1) && this.#live.isLive(key)) merged.push(key);
+      if (key !== merged.at(-1) && (this.#removals === 0 || this.#live.isLive(key)))
+        merged.push(key);
     }
     for (; at < old.length; at++) merged.push(old[at] as string);
   }

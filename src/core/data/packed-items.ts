@@ -43,6 +43,8 @@ export class PackedItems {
   #newest = 0;
   /** The last row that was unpacked, because a write reads the same row several times. */
   #unpacked: ItemRow | null = null;
+  /** The block that lost a row last. Its rows move later, because a range delete usually removes them all. */
+  #shrinking: Block | null = null;
 
   get size(): number {
     return this.#rows.size;
@@ -89,6 +91,7 @@ export class PackedItems {
     this.#rows.clear();
     this.#blocks.clear();
     this.#unpacked = null;
+    this.#shrinking = null;
   }
 
   /** Does nothing if the row is missing, already packed, or not an ordinary one. */
@@ -157,12 +160,14 @@ export class PackedItems {
     this.#unpacked = null;
     const block = this.#blockOf(row);
     block.used -= sizeAt(block, row % blockBytes);
-    this.#moveIfSparse(block);
+    const earlier = this.#shrinking;
+    this.#shrinking = block;
+    if (earlier !== null && earlier !== block) this.#moveIfSparse(earlier);
   }
 
   #moveIfSparse(from: Block): void {
     if (from.number === this.#newest || from.used * 2 >= blockBytes) return;
-    this.#blocks.delete(from.number);
+    if (!this.#blocks.delete(from.number) || from.used === 0) return;
     let start = 0;
     for (const key of from.keys) {
       const size = sizeAt(from, start);

@@ -33,6 +33,7 @@ const joiner = /\u200C|\u200D|[\u{E0020}-\u{E007F}]/u;
 
 /** The first invisible character, except those that belong to a word in another script or an emoji. */
 export function findInvisible(text: string): StrayCharacter | null {
+  if (/^[ -~]*$/.test(text)) return null;
   for (const { 0: character, index } of text.matchAll(invisible)) {
     const before = [...text.slice(Math.max(0, index - 2), index)].at(-1) ?? '';
     const isInside = index + character.length < text.length && !/[\p{Cc}\uFEFF]/u.test(character);
