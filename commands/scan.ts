@@ -4,6 +4,7 @@
 import { type Cluster, openCluster } from '../src/cluster/cluster.ts';
 import { nameOf, withMachineTime } from '../src/cluster/data/entry.ts';
 import { jsonFields } from '../src/cluster/data/json-fields.ts';
+import { noteStreamed } from '../src/cluster/data/streaming-heap.ts';
 import { scanUserEntries } from '../src/cluster/data/user-entries.ts';
 import type { Db, ReadResult, ScanOptions } from '../src/database/client/api.ts';
 import { type PagedEntry, pagesOf } from '../src/database/client/scan-pages.ts';
@@ -85,8 +86,10 @@ async function scanAll(cluster: Cluster, flags: ScanFlags, onPage: (page: PagedE
   };
   const { aheadMs } = readJump(cluster.paths.root);
   const scan = async (db: Db, options: ScanOptions) => {
-    for await (const page of pagesOf(scanUserEntries(db, { ...options, ...range })))
+    for await (const page of pagesOf(scanUserEntries(db, { ...options, ...range }))) {
+      noteStreamed(page);
       onPage(page.map((entry) => withMachineTime(entry, aheadMs)));
+    }
   };
   const { durationMs } = await runOperation(flags, scan, cluster);
   return { durationMs, undecided: [...undecided].sort((a, b) => a - b) };

@@ -69,9 +69,10 @@ describe.each(ways)('%s', (way) => {
     await lab.succeed(['wait', '--for', 'converged', ...patiently]);
   });
 
-  // The nodes were killed after `del --prefix job:`, so that the deletes are only in their logs.
-  test('the cluster with range deletes', async () => {
-    await open('range-deletes', way);
+  // The nodes were killed after `del --prefix job:`, so that the deletes are only in their logs. In the
+  // second cluster, node3 was down then, so the others have stored the tombstones.
+  test.each(['range-deletes', 'shared-tombstones'])('the cluster with %s', async (archive) => {
+    await open(archive, way);
     expect((await lab.succeed(['scan', ...patiently])).stdout).toBe(
       'job\tv\njob:1\tagain\nuser:1\tv\n',
     );

@@ -19,12 +19,14 @@ import {
   nameOf,
   type StoreRules,
 } from './entry.ts';
-import type { EntrySpool } from './entry-spool.ts';
+import { type EntrySpool, smallBatchKeys } from './entry-spool.ts';
 import type { Remarks } from './remarks.ts';
 import { isUserKey } from './user-entries.ts';
 
 /** More would keep other clients waiting, and displace changes before the watchers have asked for them. */
-const batchesMax = 24;
+const keysInFlightMax = 3072;
+/** Nodes need about 5% less time for the same keys than with small batches. */
+const largeBatchKeys = 512;
 /** For a cluster without transactions. Limits the memory of the values that are being sent. */
 const singlesMax = 64;
 /** A generous timeout, because the nodes may be busy for a while. */
@@ -47,13 +49,13 @@ export interface Writing {
  * were sent, so that the numbers in the error are final.
  */
 export async function writeEntries(
-  { stages }: Pick<EntrySpool, 'stages'>,
+  spool: Pick<EntrySpool, 'readStages'>,
   destination: Destination,
   writing: Writing,
 ): Promise<number> {
   const writer = new Writer(destination, writing);
   try {
-    for (const batches of stages) await writer.write(batches);
+    for (const batches of spool.readStages(writer.batchKeys)) await writer.write(batches);
     return writer.written;
   } catch (cause) {
     throw cause instanceof DsysError ? withCounts(cause, writer, writing.keys) : cause;
@@ -99,10 +101,12 @@ class Writer {
   written = 0;
   /** Keys whose write has an unknown outcome, or that have only some of their concurrent values. */
   uncertain = 0;
+  readonly batchKeys: number;
   readonly #to: Destination;
   readonly #writing: Writing;
 
   constructor(to: Destination, writing: Writing) {
+    this.batchKeys = to.kind === 'raft' ? largeBatchKeys : smallBatchKeys;
     this.#to = to;
     this.#writing = writing;
   }
@@ -111,7 +115,7 @@ class Writer {
     const isBatched = can(this.#to.kind, 'transactions');
     return forEachConcurrently(
       this.#toRequests(batches, isBatched),
-      isBatched ? batchesMax : singlesMax,
+      isBatched ? keysInFlightMax / this.batchKeys : singlesMax,
       (entries) => sendOrSplit(entries, (part) => this.#send(part)),
     );
   }

@@ -2,9 +2,7 @@
 // and counts the keys that it would overwrite. Nothing is changed.
 
 import type { Db } from '../../database/client/api.ts';
-import { can } from '../../database/client/capabilities.ts';
 import type { WriteCheck } from '../../database/etcd/write-check.ts';
-import { forEachConcurrently } from '../../foundation/concurrency.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Pages } from '../../foundation/pages.ts';
 import type { WaitProgress } from '../wait-until.ts';
@@ -34,8 +32,6 @@ export interface CheckedDestination extends Destination {
 
 /** A destination with fewer keys than this and than the source is listed, which is cheaper than reads. */
 const listedMax = 50_000;
-/** The number of batches that are checked at a time. */
-const readsMax = 4;
 
 /** Applies the rules that need no request, in the order of the source, so an error names the first. */
 export class EntryCheck {
@@ -61,27 +57,27 @@ export class EntryCheck {
   /** Asks the destination about the entries that `inspect` has passed to the spool. */
   async finish(
     { batches }: EntrySpool,
-    to: CheckedDestination,
+    { db, check }: CheckedDestination,
     { prefix, progress }: { readonly prefix: string; readonly progress: WaitProgress },
   ): Promise<Counts> {
-    const { db, check } = to;
     const listed = await ifPermitted(listKeys(db, prefix, Math.min(this.#entries, listedMax)));
     if (this.#refusal !== null) throw this.#refusal;
+    const exists = async ({ key }: NamedKey) => (await db.get(key, { timeoutMs })).found;
     let keys = 0;
     let overwritten: number | null = 0;
-    await forEachConcurrently(batches, readsMax, async (all) => {
+    for await (const all of batches) {
       const batch = all.filter((entry) => !hasExpired(entry));
       if (check && batch.length > 0)
         await sendOrSplit(batch, (part) => check.checkPermission(part.map(({ key }) => key)));
       const visible = batch.filter(({ key }) => isUserKey(key));
       keys += visible.length;
       progress.begin(`checking the keys: ${keys}`);
-      if (overwritten === null) return;
-      const found = listed
-        ? visible.filter(({ key }) => listed.has(key)).length
-        : await ifPermitted(countExisting(visible, to));
-      overwritten = found === null || overwritten === null ? null : overwritten + found;
-    });
+      if (overwritten === null) continue;
+      const found: boolean[] | null = listed
+        ? visible.map(({ key }) => listed.has(key))
+        : await ifPermitted(Promise.all(visible.map(exists)));
+      overwritten = found && overwritten + found.filter(Boolean).length;
+    }
     const largest = this.#largest;
     if (check && largest) await sendOrSplit([largest], () => check.checkSize(sizeOf(largest)));
     return { keys, overwritten };
@@ -100,21 +96,6 @@ export class EntryCheck {
 
 function sizeOf({ key, value }: MovedEntry): number {
   return Buffer.byteLength(key) + value.length;
-}
-
-async function countExisting(entries: readonly NamedKey[], { db, kind }: Destination) {
-  const read = async (part: readonly NamedKey[]) => {
-    if (part.length < 2 || !can(kind, 'transactions'))
-      return Promise.all(part.map(({ key }) => db.get(key, { timeoutMs })));
-    const gets = part.map(({ key }) => ({ get: key }));
-    return (await db.batch(gets, { timeoutMs })).values;
-  };
-  let count = 0;
-  await sendOrSplit(entries, async (part) => {
-    const results = await read(part);
-    count += results.filter(({ value }) => value !== null).length;
-  });
-  return count;
 }
 
 /** Null if there are too many keys. */

@@ -13,10 +13,11 @@ import type { Pages } from '../../foundation/pages.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import type { MovedEntry } from './entry.ts';
+import { noteStreamed } from './streaming-heap.ts';
 import { stageOf } from './user-entries.ts';
 
-/** A transaction of etcd can have 128 operations. */
-export const batchKeysMax = 128;
+/** A transaction of etcd can have 128 operations. It also limits the entries that wait for the file. */
+export const smallBatchKeys = 128;
 /** Limits the memory of the batches that are being filled or sent. A larger entry is a batch of its own. */
 const batchBytesMax = 128 << 10;
 /** Limits the memory of the entries that are sorted together. */
@@ -54,16 +55,16 @@ export class EntrySpool {
     await writeFile(this.#path, this.#serialize(pages));
   }
 
-  /** All batches, unsorted. */
+  /** All entries, in small and unsorted batches. */
   get batches(): Pages<MovedEntry> {
     return this.#read(this.#buckets.flatMap(({ places }) => places));
   }
 
   /** The batches of each stage (user-entries.ts). */
-  get stages(): Pages<MovedEntry>[] {
+  readStages(keysMax: number): Pages<MovedEntry>[] {
     const count = this.#partitions;
     return Array.from({ length: Math.ceil(this.#buckets.length / count) }, (_, stage) =>
-      this.#readSorted(this.#buckets.slice(stage * count, (stage + 1) * count)),
+      this.#readSorted(this.#buckets.slice(stage * count, (stage + 1) * count), keysMax),
     );
   }
 
@@ -77,21 +78,22 @@ export class EntrySpool {
     }
   }
 
-  async *#readSorted(buckets: readonly Bucket[]): Pages<MovedEntry> {
+  async *#readSorted(buckets: readonly Bucket[], keysMax: number): Pages<MovedEntry> {
     for (const places of buckets.flatMap(({ places }) => inRuns(places))) {
       const run = ([] as MovedEntry[]).concat(...(await Array.fromAsync(this.#read(places))));
       run.sort((a, b) => (a.key < b.key ? -1 : 1));
-      const batcher = new Batcher();
+      const batcher = new Batcher(keysMax);
       yield* [...run.flatMap((entry) => batcher.add(entry)), ...batcher.take()];
     }
   }
 
   async *#serialize(pages: Pages<MovedEntry>): AsyncGenerator<Buffer> {
     for await (const page of pages) {
+      noteStreamed(page);
       const full: Buffer[] = [];
       for (const entry of page) {
         const at = stageOf(entry) * this.#partitions + groupOfKey(entry.key, this.#partitions) - 1;
-        const bucket = this.#buckets[at] ?? { batcher: new Batcher(), places: [] };
+        const bucket = this.#buckets[at] ?? { batcher: new Batcher(smallBatchKeys), places: [] };
         this.#buckets[at] = bucket;
         for (const batch of bucket.batcher.add(entry)) full.push(this.#place(batch, bucket));
       }
@@ -111,13 +113,18 @@ export class EntrySpool {
 }
 
 class Batcher {
+  readonly #keysMax: number;
   #entries: MovedEntry[] = [];
   #bytes = 0;
+
+  constructor(keysMax: number) {
+    this.#keysMax = keysMax;
+  }
 
   /** Returns the batches that are full. */
   add(entry: MovedEntry): MovedEntry[][] {
     const bytes = Buffer.byteLength(entry.key) + entry.value.length;
-    const isFull = this.#entries.length === batchKeysMax || this.#bytes + bytes > batchBytesMax;
+    const isFull = this.#entries.length === this.#keysMax || this.#bytes + bytes > batchBytesMax;
     const full = isFull ? this.take() : [];
     this.#entries.push(entry);
     this.#bytes += bytes;

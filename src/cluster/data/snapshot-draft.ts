@@ -9,6 +9,7 @@ import { checkEntry, type StoreRules } from './entry.ts';
 import { formatEntry } from './entry-lines.ts';
 import { FileDraft, readPieces } from './file-draft.ts';
 import { Remarks } from './remarks.ts';
+import { noteStreamed } from './streaming-heap.ts';
 import { type ExportedEntry, isUserKey } from './user-entries.ts';
 
 export class SnapshotDraft extends FileDraft {
@@ -27,6 +28,7 @@ export class SnapshotDraft extends FileDraft {
     const file = new LineFile(this.#entries);
     try {
       for await (const page of pages) {
+        noteStreamed(page);
         for (const entry of page) {
           checkEntry(entry, rules);
           if (!this.remarks.admit(entry, rules)) continue;

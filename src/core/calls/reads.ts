@@ -201,7 +201,7 @@ export class Reads {
     let bytes = ownBytes;
     for (const group of operation.others ?? []) {
       const found = bytes > this.#bytesMax ? null : round.find(group, operation.prefix);
-      const page = found?.partition.scan(operation);
+      const page = found?.partition.scan({ ...operation, packs: false });
       bytes += wireBytes(page?.entries ?? []);
       if (page === undefined || bytes > this.#bytesMax) unserved.push(group);
       else if (page.entries.length > 0) others.push({ group, ...page });

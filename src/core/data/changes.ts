@@ -117,7 +117,7 @@ export class ChangeMemory {
 export function lastChangeIn(rows: readonly StateRow[]): LogIndex {
   let last = 0;
   for (const row of rows) {
-    if (row.kind === 'item') last = Math.max(last, row.version.index);
+    if (row.kind === 'item' || row.kind === 'tombstones') last = Math.max(last, row.version.index);
     else if (row.kind === 'machine') last = Math.max(last, row.purgedUpTo);
   }
   return logIndex(last);

@@ -36,6 +36,10 @@ class RowHash {
       case 'item':
         this.#item(row);
         break;
+      case 'tombstones':
+        for (const key of row.keys) this.#text(key);
+        this.#version(row.version);
+        break;
       case 'siblings':
         this.#text(row.key);
         for (const { value, dot, hlc } of row.versions) {

@@ -23,9 +23,9 @@ import {
 import { utf8Length } from '../model/limits.ts';
 import type { TentativeWrite } from '../model/operation.ts';
 import { ownBytes } from './hash.ts';
-import type { ScanPage, ScanRange } from './keys.ts';
 import { decideMerge } from './merges.ts';
 import type { Partition } from './partition.ts';
+import type { ScanPage, ScanRange } from './scan-page.ts';
 
 export interface JournalOptions {
   /** The origin of this node's new writes, which is different for each incarnation. */

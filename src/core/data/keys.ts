@@ -1,8 +1,9 @@
 // The keys of a partition, with everything that a change of a key affects: its tombstone, the conflicts that
 // it lost, when its value expires, and the changes for watchers.
 
-import { logVector } from '../clocks/vector.ts';
+import { isOnlyLog, logVector } from '../clocks/vector.ts';
 import {
+  type ExpiryRow,
   type ItemRow,
   type KeyRow,
   type MachineRow,
@@ -11,7 +12,6 @@ import {
   type SiblingsRow,
   type StoredItems,
 } from '../model/applied-state.ts';
-import { assert } from '../model/assert.ts';
 import {
   type GroupId,
   type LogIndex,
@@ -20,11 +20,11 @@ import {
   type Version,
 } from '../model/ids.ts';
 import type { RangeDelete } from '../model/key-range.ts';
-import { type Bounds, limits, utf8Length } from '../model/limits.ts';
-import type { ScanEntry, Stored, TentativeWrite, WriteOperation } from '../model/operation.ts';
+import { type Bounds, limits } from '../model/limits.ts';
+import type { Stored, TentativeWrite, WriteOperation } from '../model/operation.ts';
 import { type ChangeMemory, Changes } from './changes.ts';
 import { ownBytes } from './hash.ts';
-import { KeyOrder, type LiveKeys, lowerBound, mergeUnique, sliceFrom } from './key-order.ts';
+import { KeyOrder, type LiveKeys, mergeUnique, sliceFrom } from './key-order.ts';
 import {
   type ConflictBounds,
   Conflicts,
@@ -39,7 +39,6 @@ import {
 import { PackedItems } from './packed-items.ts';
 import { type KeyView, Pins } from './pins.ts';
 import { decideWrite, Expiries } from './quorum-writes.ts';
-import { startOf } from './ranges.ts';
 import type { ChangedRows, RowsByKind } from './rows.ts';
 import { Tombstones } from './tombstones.ts';
 
@@ -97,7 +96,8 @@ export class Keys implements KeyView {
   }
 
   get(key: string, item = this.items.get(key)): KeyRow | null {
-    if (item === null || this.siblings.count === 0) return item;
+    if (item === null) return this.tombstones.findShared(key);
+    if (this.siblings.count === 0) return item;
     const row = this.siblings.get(key);
     return row === undefined ? item : { ...item, siblings: row.versions };
   }
@@ -109,6 +109,14 @@ export class Keys implements KeyView {
   read(key: string): Stored | null {
     const row = this.get(key);
     return row && this.stored(row);
+  }
+
+  readPacked(key: string): Uint8Array | null {
+    const hasMore = (table: RowTable<SiblingsRow> | RowTable<ExpiryRow>) =>
+      table.count > 0 && table.get(key) !== undefined;
+    return hasMore(this.siblings) || hasMore(this.expiries.table)
+      ? null
+      : this.items.getPacked(key);
   }
 
   /** What a reader gets of this row. */
@@ -148,6 +156,25 @@ export class Keys implements KeyView {
     this.write({ at, hlc, operation, expiresAt: null, txn: null });
   }
 
+  /** Deletes sorted keys that have a value. Their tombstones share a row, unless their vectors differ. */
+  deleteAll(keys: readonly string[], at: Position, hlc: Timestamp): void {
+    const version = this.logVersion(at, hlc);
+    const { mayShare } = this.tombstones;
+    const canShare = (row: ItemRow) =>
+      mayShare && isOnlyLog(row.version.vector) && this.get(row.key, row)?.siblings === undefined;
+    const shared: string[] = [];
+    for (const key of keys) {
+      this.pins.beforeChange(key);
+      if (this.items.removeIf(key, canShare)) {
+        shared.push(key);
+        this.expiries.onWritten(key, at.index, null);
+        this.changes.add({ key, value: null, version, txn: null });
+      } else this.delete(key, at, hlc);
+    }
+    if (shared.length > 0)
+      this.tombstones.shared.set({ kind: 'tombstones', keys: shared, version });
+  }
+
   merge(at: Position, write: TentativeWrite, keepsTtl = false): MergeOutcome {
     const { group, resolver } = this.#options;
     const value = write.value === null ? null : ownBytes(write.value);
@@ -176,11 +203,10 @@ export class Keys implements KeyView {
 
   /** Removes the tombstones whose log index is at most `passed`, and returns how many there were. */
   purge(passed: LogIndex): number {
-    const purged = this.tombstones.takePassed(passed);
-    for (const { key } of purged) this.items.purge(key);
-    const last = purged.at(-1)?.index ?? 0;
-    this.#purgedUpTo = logIndex(Math.max(this.#purgedUpTo, last));
-    return purged.length;
+    const { keys, count, lastIndex } = this.tombstones.takePassed(passed);
+    for (const key of keys) this.items.removeIf(key, () => true);
+    this.#purgedUpTo = logIndex(Math.max(this.#purgedUpTo, lastIndex));
+    return count;
   }
 
   /** `stored`: items on disk, which are loaded when they are needed. */
@@ -190,6 +216,7 @@ export class Keys implements KeyView {
     this.conflicts.restore({ rows: rows.conflict, next: machine.nextConflict });
     this.merged.restore(machine.merged);
     this.tombstones.restore(rows.item);
+    this.tombstones.shared.restore(rows.tombstones);
     this.expiries.restore(rows.expiry);
     this.siblings.restore(rows.siblings);
     this.#purgedUpTo = machine.purgedUpTo;
@@ -302,6 +329,10 @@ export class Items implements LiveKeys {
     return this.#rows.get(key) ?? this.#take(key);
   }
 
+  getPacked(key: string): Uint8Array | null {
+    return this.#rows.getPacked(key);
+  }
+
   peek(key: string): ItemRow | null {
     return this.#rows.get(key) ?? this.#stored?.peek(key) ?? null;
   }
@@ -311,15 +342,21 @@ export class Items implements LiveKeys {
   }
 
   put(row: ItemRow): void {
-    this.#replace(this.get(row.key), row);
+    this.#replace(row.key, this.get(row.key), row);
     this.#changed.add(row.key);
   }
 
-  /** Removes a tombstone. */
-  purge(key: string): void {
-    this.#bytes -= weightOf(this.#rows.get(key) ?? null);
-    this.#rows.delete(key);
+  /** Returns true if the row was removed. One that is still on disk is then never added here. */
+  removeIf(key: string, isDue: (row: ItemRow) => boolean): boolean {
+    const loaded = this.#rows.get(key);
+    const row = loaded ?? this.#stored?.take(key) ?? null;
+    if (row === null || !isDue(row)) {
+      if (row !== null && loaded === undefined) this.#add(row);
+      return false;
+    }
+    if (loaded !== undefined) this.#replace(key, loaded, null);
     this.#changed.add(key);
+    return true;
   }
 
   /** Normally loads no rows, because loading all of them for one page would stall a node with many keys. */
@@ -357,8 +394,10 @@ export class Items implements LiveKeys {
     for (const key of this.#changed) {
       const row = this.#rows.get(key);
       if (row === undefined) into.removed.push({ kind: 'item', key });
-      else into.rows.push(row);
-      this.#pack(key);
+      else {
+        into.rows.push(row);
+        this.#pack(key);
+      }
     }
     this.#changed.clear();
   }
@@ -377,7 +416,7 @@ export class Items implements LiveKeys {
   /** Adds a row that was loaded, without marking it as changed. */
   #add(row: ItemRow): ItemRow {
     const owned = withOwnBytes(row);
-    this.#replace(this.#rows.get(row.key) ?? null, owned);
+    this.#replace(row.key, this.#rows.get(row.key) ?? null, owned);
     this.#pack(row.key);
     return owned;
   }
@@ -386,13 +425,14 @@ export class Items implements LiveKeys {
     if (this.#rows.size > this.#unpackedMax) this.#rows.pack(key);
   }
 
-  #replace(before: ItemRow | null, after: ItemRow): void {
+  #replace(key: string, before: ItemRow | null, after: ItemRow | null): void {
     const wasLive = isLive(before);
-    this.#rows.set(after);
+    if (after === null) this.#rows.delete(key);
+    else this.#rows.set(after);
     this.#bytes += weightOf(after) - weightOf(before);
     if (isLive(after) === wasLive) return;
     this.#liveCount += wasLive ? -1 : 1;
-    this.order.note(after.key, wasLive);
+    this.order.note(key, wasLive);
   }
 }
 
@@ -408,64 +448,4 @@ function withOwnBytes(row: ItemRow): ItemRow {
   if (row.value === null) return row;
   const value = ownBytes(row.value);
   return value === row.value ? row : { ...row, value };
-}
-
-export interface ScanRange {
-  readonly prefix: string;
-  /** The page begins after this key; null: at the first key. */
-  readonly after: string | null;
-  /** At least 1. */
-  readonly limit: number;
-}
-
-export interface ScanPage {
-  readonly entries: readonly ScanEntry[];
-  /** Pass as `after` to get the next page; null at the end. */
-  readonly next: string | null;
-}
-
-export type ScanBounds = Pick<Bounds, 'scanEntriesMax' | 'scanBytesMax'>;
-
-/** The unmerged writes of a node, which a scan at `one` shows in place of the replica's rows. */
-export interface PendingRows {
-  readonly keys: readonly string[];
-  /** Reads any key, with its unmerged writes applied. */
-  readonly read: KeyView['read'];
-}
-
-/**
- * One page of a partition's keys, in order, limited by entries and bytes. It has at least one entry
- * if there is any, and `next` is null exactly when nothing follows.
- */
-export function scanPage(
-  source: KeyView,
-  { prefix, after, limit }: ScanRange,
-  bounds: ScanBounds,
-  pending?: PendingRows,
-): ScanPage {
-  const entriesMax = Math.max(1, Math.min(limit, bounds.scanEntriesMax));
-  const changed = pending?.keys.filter((key) => isInRange(key, { prefix, after })).sort() ?? [];
-  // Each unmerged write may delete a key, and one more key shows whether another page follows.
-  const candidates = source.keysFrom(startOf({ prefix, after }), entriesMax + changed.length + 1);
-  const entries: ScanEntry[] = [];
-  let bytes = 0;
-  for (const key of changed.length === 0 ? candidates : mergeUnique(candidates, changed)) {
-    if (!key.startsWith(prefix)) break;
-    const row = (pending ?? source).read(key);
-    if (row === null || row.value === null) {
-      assert(changed[lowerBound(changed, key)] === key, 'a sorted key is live');
-      continue;
-    }
-    const entry = { key, ...row } as ScanEntry;
-    bytes += utf8Length(entry.key) + entry.value.length;
-    for (const sibling of row.siblings ?? []) bytes += sibling.length;
-    const isFull = entries.length === entriesMax || bytes > bounds.scanBytesMax;
-    if (isFull && entries.length > 0) return { entries, next: entries.at(-1)?.key ?? null };
-    entries.push(entry);
-  }
-  return { entries, next: null };
-}
-
-export function isInRange(key: string, { prefix, after }: Omit<ScanRange, 'limit'>): boolean {
-  return key.startsWith(prefix) && (after === null || key > after);
 }

@@ -5,10 +5,11 @@
 // Rows are only ever appended. When less than half of a full block is in use, its rows move to the newest
 // block (Rosenblum and Ousterhout 1992).
 
-import { counterOf, isOnlyLog, logVector } from '../clocks/vector.ts';
+import { counterOf, isOnlyLog } from '../clocks/vector.ts';
 import type { ItemRow } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
-import { logIndex, logOrigin, term } from '../model/ids.ts';
+import { logOrigin } from '../model/ids.ts';
+import { packedHeadBytes, readSize, readVersion, writeHead } from '../model/packed-row.ts';
 import { copyBytes } from './hash.ts';
 
 const blockBytes = 16_384;
@@ -17,9 +18,6 @@ const packedValueBytesMax = 512;
 /** A block keeps the keys of its unused rows alive, so it must not have long ones. */
 const packedKeyLengthMax = 512;
 const uint32Max = 2 ** 32 - 1;
-
-/** Where the parts of a packed row are. */
-const offsets = { index: 0, wallMs: 8, logical: 16, term: 20, length: 24, value: 26 } as const;
 
 interface Block {
   readonly number: number;
@@ -63,6 +61,15 @@ export class PackedItems {
     return this.#unpacked;
   }
 
+  /** A slice of a block, or null unless the row is packed. */
+  getPacked(key: string): Uint8Array | null {
+    const place = this.#rows.get(key);
+    if (typeof place !== 'number') return null;
+    const { view, bytes } = this.#blockOf(place);
+    const start = place % blockBytes;
+    return bytes.subarray(start, start + readSize(view, start));
+  }
+
   /** False for a tombstone, and if there is no row. */
   hasValue(key: string): boolean {
     const row = this.#rows.get(key);
@@ -99,37 +106,17 @@ export class PackedItems {
     const row = this.#rows.get(key);
     if (row === undefined || typeof row === 'number' || !isOrdinary(row)) return;
     const { value, version } = row;
-    const { block, start } = this.#append(key, offsets.value + value.length);
-    block.view.setFloat64(start + offsets.index, version.index);
-    block.view.setFloat64(start + offsets.wallMs, version.hlc.wallMs);
-    block.view.setUint32(start + offsets.logical, version.hlc.logical);
-    block.view.setUint32(start + offsets.term, version.term);
-    block.view.setUint16(start + offsets.length, value.length);
-    block.bytes.set(value, start + offsets.value);
+    const { block, start } = this.#append(key, packedHeadBytes + value.length);
+    writeHead(block.view, start, version, value.length);
+    block.bytes.set(value, start + packedHeadBytes);
   }
 
   #unpack(key: string, place: Place): ItemRow {
-    const block = this.#blockOf(place);
-    const { view, bytes } = block;
+    const { view, bytes } = this.#blockOf(place);
     const start = place % blockBytes;
-    const index = logIndex(view.getFloat64(start + offsets.index));
-    const value = bytes.subarray(start + offsets.value, start + sizeAt(block, start));
-    return {
-      kind: 'item',
-      key,
-      // Copy the value, because a slice would keep the whole block in memory.
-      value: copyBytes(value),
-      version: {
-        index,
-        term: term(view.getUint32(start + offsets.term)),
-        vector: logVector(index),
-        hlc: {
-          wallMs: view.getFloat64(start + offsets.wallMs),
-          logical: view.getUint32(start + offsets.logical),
-        },
-      },
-      dot: null,
-    };
+    // Copy the value, because a slice would keep the whole block in memory.
+    const value = copyBytes(bytes.subarray(start + packedHeadBytes, start + readSize(view, start)));
+    return { kind: 'item', key, value, version: readVersion(view, start), dot: null };
   }
 
   /** Reserves memory for the row of this key. */
@@ -159,7 +146,7 @@ export class PackedItems {
     if (typeof row !== 'number') return;
     this.#unpacked = null;
     const block = this.#blockOf(row);
-    block.used -= sizeAt(block, row % blockBytes);
+    block.used -= readSize(block.view, row % blockBytes);
     const earlier = this.#shrinking;
     this.#shrinking = block;
     if (earlier !== null && earlier !== block) this.#moveIfSparse(earlier);
@@ -170,7 +157,7 @@ export class PackedItems {
     if (!this.#blocks.delete(from.number) || from.used === 0) return;
     let start = 0;
     for (const key of from.keys) {
-      const size = sizeAt(from, start);
+      const size = readSize(from.view, start);
       if (this.#rows.get(key) === from.number * blockBytes + start) {
         const to = this.#append(key, size);
         to.block.bytes.set(from.bytes.subarray(start, start + size), to.start);
@@ -190,10 +177,6 @@ export class PackedItems {
 function newBlock(number: number): Block {
   const bytes = new Uint8Array(blockBytes);
   return { number, bytes, view: new DataView(bytes.buffer), keys: [], end: 0, used: 0 };
-}
-
-function sizeAt({ view }: Block, start: number): number {
-  return offsets.value + view.getUint16(start + offsets.length);
 }
 
 type OrdinaryRow = ItemRow & { readonly value: Uint8Array };

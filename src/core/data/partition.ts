@@ -47,16 +47,7 @@ import type { PinOperation, PinRef, Stored } from '../model/operation.ts';
 import { listedMax } from '../model/replica-view.ts';
 import { ChangeMemory, type Changes } from './changes.ts';
 import { stateHash } from './hash.ts';
-import {
-  expiryOf,
-  Keys,
-  type KeysOptions,
-  type PendingRows,
-  type ScanBounds,
-  type ScanPage,
-  type ScanRange,
-  scanPage,
-} from './keys.ts';
+import { expiryOf, Keys, type KeysOptions } from './keys.ts';
 import {
   type ConflictBounds,
   type ConflictPage,
@@ -77,6 +68,13 @@ import {
   rowsByKind,
   type Table,
 } from './rows.ts';
+import {
+  type PendingRows,
+  type ScanBounds,
+  type ScanPage,
+  type ScanRange,
+  scanPage,
+} from './scan-page.ts';
 import { type SessionBounds, type SessionLookup, Sessions } from './sessions.ts';
 import { Owners } from './tombstones.ts';
 import { type TransactionBounds, type TransactionResult, Transactions } from './transactions.ts';
@@ -148,8 +146,9 @@ export class Partition {
       },
     });
     const { tables } = this.transactions;
-    const { items, siblings, conflicts, expiries } = keys;
-    this.#tables = [items, siblings, this.#sessions, conflicts, expiries.table, ...tables];
+    const { items, siblings, conflicts, expiries, tombstones } = keys;
+    const others = [conflicts, expiries.table, ...tables, tombstones.shared];
+    this.#tables = [items, siblings, this.#sessions, ...others];
   }
 
   /** The approximate size of keys and values. */
@@ -423,7 +422,7 @@ export class Partition {
   #deleteRange(at: Position, range: RangeDelete): DeletedRange {
     const hlc = this.#hlc;
     const { keys, next } = selectKeys(range, this.#keys, this.transactions.locks.keys);
-    for (const key of keys) this.#keys.delete(key, at, hlc);
+    this.#keys.deleteAll(keys, at, hlc);
     const version = this.#keys.logVersion(at, hlc);
     return { kind: 'deleted', version, count: keys.length, next };
   }

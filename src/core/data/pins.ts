@@ -12,6 +12,8 @@ export interface KeyView {
   /** A new list of the first `count` keys from `start` on that have a value, in order. */
   keysFrom(start: string, count: number): readonly string[];
   read(key: string): Stored | null;
+  /** The same as a packed row (packed-row.ts), or null if the key must be read with `read`. */
+  readPacked(key: string): Uint8Array | null;
 }
 
 interface Pin {
@@ -57,6 +59,7 @@ export class Pins {
     return {
       keysFrom: (start, count) => sliceFrom(pin.keys, start, count),
       read: (key) => pin.saved.get(key) ?? this.#live.read(key),
+      readPacked: (key) => (pin.saved.has(key) ? null : this.#live.readPacked(key)),
     };
   }
 

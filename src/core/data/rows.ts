@@ -14,6 +14,7 @@ import type {
   SessionRow,
   SiblingsRow,
   StateRow,
+  TombstonesRow,
 } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
 import { logIndex, type Version, zeroTimestamp } from '../model/ids.ts';
@@ -55,6 +56,7 @@ export const firstMachineRow: MachineRow = {
 export function rowsByKind(rows: Iterable<StateRow>): RowsByKind {
   const found: Record<DataRow['kind'], StateRow[]> = {
     item: [],
+    tombstones: [],
     siblings: [],
     session: [],
     conflict: [],
@@ -108,6 +110,7 @@ export function inChunks(rows: Iterable<DataRow>, chunkBytes: number): DataRow[]
 /** The rows of a partition. */
 export type DataRow =
   | ItemRow
+  | TombstonesRow
   | SiblingsRow
   | SessionRow
   | ConflictRow
@@ -140,6 +143,8 @@ function rowBytes(row: DataRow): number {
   switch (row.kind) {
     case 'item':
       return itemBytes(row);
+    case 'tombstones':
+      return row.keys.reduce((sum, key) => sum + 3 + utf8Length(key), envelopeBytes);
     case 'siblings':
       return row.versions.reduce(
         (sum, { value }) => sum + originBytes + value.length,

@@ -2,59 +2,84 @@
 // consistency `one` that is merged late cannot bring the key back. It can be purged once every node that may
 // still hold such a write (see `Owners`) has announced that it has none from before the delete.
 
-import type { ItemRow, MachineRow } from '../model/applied-state.ts';
+import {
+  type ItemRow,
+  type MachineRow,
+  RowTable,
+  type TombstonesRow,
+} from '../model/applied-state.ts';
 import type { WatermarkCommand } from '../model/command.ts';
-import { compareIds, type LogIndex, logIndex, type NodeId } from '../model/ids.ts';
+import { compareIds, type LogIndex, logIndex, type NodeId, type Version } from '../model/ids.ts';
+import { limits } from '../model/limits.ts';
+import { lowerBound } from './key-order.ts';
 
 export class Tombstones {
-  /** All tombstones. Invariant: in log order. */
+  /** Those of range deletes. A row for each key would double the time of such a delete. */
+  readonly shared = new RowTable<TombstonesRow>(({ version }) => `${version.index}`);
+  /** Those that are item rows. */
   readonly #indexByKey = new Map<string, LogIndex>();
+
+  get mayShare(): boolean {
+    return this.shared.count < limits.tombstonesRowsMax;
+  }
+
+  /** The key's latest shared tombstone, as the item row that a single delete would have left. */
+  findShared(key: string): ItemRow | null {
+    if (this.shared.count === 0) return null;
+    let latest: Version | null = null;
+    for (const { keys, version } of this.shared.rows()) {
+      const isCandidate = version.index > (latest?.index ?? 0) && key <= (keys.at(-1) ?? '');
+      if (isCandidate && keys[lowerBound(keys, key)] === key) latest = version;
+    }
+    return latest && { kind: 'item', key, value: null, version: latest, dot: null };
+  }
 
   /** The log index of the oldest tombstone after the index `passed`, or null if there is none. */
   oldestAfter(passed: LogIndex): LogIndex | null {
-    for (const index of this.#indexByKey.values()) if (index > passed) return index;
-    return null;
+    let oldest: LogIndex | null = null;
+    const shared = Array.from(this.shared.rows(), ({ version }) => version.index);
+    for (const indexes of [shared, this.#indexByKey.values()])
+      for (const index of indexes)
+        if (index > passed && (oldest === null || index < oldest)) oldest = index;
+    return oldest;
   }
 
   /** Updates the list of tombstones after a key's row has changed from `before` to `after`. */
   note({ before, after }: { readonly before: ItemRow | null; readonly after: ItemRow }): void {
-    const index = tombstoneIndex(after);
-    const known = before === null ? null : tombstoneIndex(before);
-    if (index === known) return;
-    if (known !== null) this.#indexByKey.delete(after.key);
-    if (index !== null) this.#indexByKey.set(after.key, index);
+    if (after.value === null) this.#indexByKey.set(after.key, after.version.index);
+    else if (before?.value === null) this.#indexByKey.delete(after.key);
   }
 
-  /** Removes and returns the tombstones whose log index is at most `passed`, in log order. */
-  takePassed(passed: LogIndex): { readonly key: string; readonly index: LogIndex }[] {
-    const taken: { key: string; index: LogIndex }[] = [];
+  /** Removes those whose log index is at most `passed`. The caller removes the item rows of `keys`. */
+  takePassed(passed: LogIndex): Purged {
+    const purged = { keys: [] as string[], count: 0, lastIndex: 0 };
     for (const [key, index] of this.#indexByKey) {
-      if (index > passed) break;
-      taken.push({ key, index });
+      if (index > passed) continue;
+      this.#indexByKey.delete(key);
+      purged.count = purged.keys.push(key);
+      purged.lastIndex = Math.max(purged.lastIndex, index);
     }
-    for (const { key } of taken) this.#indexByKey.delete(key);
-    return taken;
+    for (const { keys, version } of this.shared.rows()) {
+      if (version.index > passed) continue;
+      this.shared.delete(`${version.index}`);
+      purged.count += keys.length;
+      purged.lastIndex = Math.max(purged.lastIndex, version.index);
+    }
+    return purged;
   }
 
-  /** Replaces everything by the tombstones among the items. */
+  /** Replaces those that are item rows by the tombstones among the items. */
   restore(items: readonly ItemRow[]): void {
     this.#indexByKey.clear();
-    for (const item of inLogOrder(items.filter(isTombstone))) {
-      this.#indexByKey.set(item.key, item.version.index);
-    }
+    for (const after of items) this.note({ before: null, after });
   }
 }
 
-function isTombstone(item: ItemRow): boolean {
-  return item.value === null;
-}
-
-function tombstoneIndex(item: ItemRow): LogIndex | null {
-  return isTombstone(item) ? item.version.index : null;
-}
-
-function inLogOrder(items: ItemRow[]): ItemRow[] {
-  return items.sort((a, b) => a.version.index - b.version.index);
+interface Purged {
+  readonly keys: readonly string[];
+  /** Includes the shared tombstones. */
+  readonly count: number;
+  readonly lastIndex: number;
 }
 
 type Watermark = MachineRow['watermarks'][number];

@@ -33,6 +33,14 @@ export interface ItemRow {
   readonly dot: Dot | null;
 }
 
+/** The tombstones of the keys that one entry has deleted. An item row of such a key takes precedence. */
+export interface TombstonesRow {
+  readonly kind: 'tombstones';
+  /** Sorted, and not empty. */
+  readonly keys: readonly string[];
+  readonly version: Version;
+}
+
 /** A value that was written concurrently with the one in the item row. */
 export interface Sibling {
   readonly value: Uint8Array;
@@ -236,6 +244,7 @@ export type OrderRow = ViewRow | SlotRow | BatchRow;
 export type StateRow =
   | OrderRow
   | ItemRow
+  | TombstonesRow
   | SiblingsRow
   | SessionRow
   | ConflictRow
@@ -251,6 +260,7 @@ export type StateRow =
 /** Identifies a removed row. */
 export type RemovedRow =
   | { readonly kind: 'item'; readonly key: string }
+  | Pick<TombstonesRow, 'kind' | 'version'>
   | Pick<SiblingsRow, 'kind' | 'key'>
   | Pick<SlotRow, 'kind' | 'sequence'>
   | Pick<BatchRow, 'kind' | 'digest'>

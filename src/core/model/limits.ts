@@ -232,6 +232,11 @@ export const limits = {
    * changes for watchers. Replicas would differ if their versions had different values.
    */
   deletedKeysLengthMax: 64 << 10,
+  /**
+   * With this many rows of shared tombstones in a partition, further keys get their own, because every read
+   * of a missing key searches these rows. This too must be equal on all replicas.
+   */
+  tombstonesRowsMax: 256,
   /** The maximum number of snapshots that read a replica at once. Beyond it, the oldest starts again. */
   pinsMax: 32,
   /** A pin that nobody reads for five minutes is dropped, because its client has probably died. */

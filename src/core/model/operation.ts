@@ -14,6 +14,7 @@ import type {
 } from './ids.ts';
 import type { DeletedRange, RangeDelete } from './key-range.ts';
 import { utf8Length } from './limits.ts';
+import type { PackedEntries } from './packed-row.ts';
 import type { Excerpt, ReplicaView } from './replica-view.ts';
 import type { NodeStatus, ReplicaHash } from './status.ts';
 import {
@@ -68,6 +69,8 @@ export type ReadOperation =
       readonly pin?: PinRef;
       /** Asks for the same page of these partitions too, if the node leads them (`Others`). */
       readonly others?: readonly GroupId[];
+      /** The client can read `packed`. */
+      readonly packs?: boolean;
     }
   | PinOperation
   /** Ends the hold of a pin, and also the pin itself unless `keepsKeys` is true. */
@@ -382,6 +385,8 @@ export type Result =
   | (Others<GroupPage> & {
       readonly kind: 'scanned';
       readonly entries: readonly ScanEntry[];
+      /** Further entries, in between the others. */
+      readonly packed?: PackedEntries;
       /** Pass as `after` to get the next page; null at the end. */
       readonly next: string | null;
       /** At `one`: the range may lack writes from just before a restart (replicas/undecided-entries.ts). */

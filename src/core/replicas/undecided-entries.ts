@@ -3,9 +3,9 @@
 // been committed. Only a leader can tell, so until then a read at `one` can neither use nor ignore them.
 
 import type { Journal } from '../data/journal.ts';
-import { isInRange, type ScanRange } from '../data/keys.ts';
 import type { Partition } from '../data/partition.ts';
 import { contains } from '../data/ranges.ts';
+import { isInRange, type ScanRange } from '../data/scan-page.ts';
 import type { Command } from '../model/command.ts';
 import type { Entry } from '../model/configuration.ts';
 import type { KeyRange } from '../model/key-range.ts';

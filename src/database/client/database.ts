@@ -527,7 +527,9 @@ function toHealthFacts(
 
 function toEntry(entry: ScanEntry): PagedEntry {
   const { key, value, version } = entry;
-  return { key, value, version, text: textOf(value), ...optionalReadFields(key, entry) };
+  const plain = { key, value, version, text: textOf(value) };
+  const hasMore = entry.siblings !== undefined || entry.expiresAt !== undefined;
+  return hasMore ? { ...plain, ...optionalReadFields(key, entry) } : plain;
 }
 
 /** The optional fields of a read result, which most keys do not have. */

@@ -126,6 +126,7 @@ function resultBytes(result: Result): number {
   if (result.kind === 'conflicts' && result.conflicts.length > 0) return limits.scanBytesMax;
   if (result.kind === 'deleted') return 128 + (result.next?.length ?? 0);
   if (result.kind === 'records') return 128 + result.records.text.length;
+  if (result.kind === 'scanned' && result.packed) return limits.scanBytesMax;
   if (result.kind === 'scanned')
     return [result, ...(result.others ?? [])].reduce(
       (sum, { entries }) => sum + 128 + wireBytes(entries),

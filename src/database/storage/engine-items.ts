@@ -141,6 +141,8 @@ class ItemPack {
   readonly #ends: number[] = [];
   #lastKey: Span | null = null;
   #isInScanOrder = true;
+  /** The row after the one that was found last. Scans and range deletes ask for the keys in order. */
+  #next = 0;
 
   get length(): number {
     return this.#starts.length;
@@ -162,11 +164,16 @@ class ItemPack {
 
   /** Returns the number of the row, or null. */
   find(key: string): number | null {
+    if (this.length === 0) return null;
     const memory = Buffer.from(key, 'utf8');
     const wanted = { memory, start: 0, end: memory.length };
+    const isAt = (at: number) => at < this.length && compare(this.#key(at), wanted) === 0;
+    if (isAt(this.#next)) return this.#next++;
     const keys = { length: this.length, at: (number: number) => this.#key(number) };
     const number = firstWhere(keys, (each) => compare(each, wanted) >= 0);
-    return number < this.length && compare(this.#key(number), wanted) === 0 ? number : null;
+    if (!isAt(number)) return null;
+    this.#next = number + 1;
+    return number;
   }
 
   /** Returns the row with which a scan from `start` begins, or null if it needs another order. */

@@ -22,6 +22,7 @@ import type {
   Topology,
   WriteOperation,
 } from '../../core/model/operation.ts';
+import type { PackedEntries } from '../../core/model/packed-row.ts';
 import type { Excerpt, LoggedEntry, ReplicaView, Write } from '../../core/model/replica-view.ts';
 import type {
   GroupStatus,
@@ -138,6 +139,7 @@ export const operation = union<Operation>({
       limit: count,
       pin: optional(struct<PinRef>({ name: pinName, index })),
       others: someGroups,
+      packs: optional(flag),
     },
   ],
   status: [6, {}],
@@ -398,6 +400,9 @@ export const result = union<Result>({
       isPinned: optional(flag),
       others: optional(list(struct<GroupPage>({ group, ...page }), groupsMax)),
       unserved: someGroups,
+      packed: optional(
+        struct<PackedEntries>({ keys: list(key, listMax), rows: bytes(limits.frameBytesMax) }),
+      ),
     },
   ],
   status: [4, { status: nodeStatus }],

@@ -124,6 +124,7 @@ export const stateRow = union<StateRow>({
   view: [13, { view: term, isChanging: flag, stable: nullable(signedCheckpoint), executed: index }],
   slot: [14, { sequence: index, vote: nullable(signedVote), prepared: nullable(signedVote) }],
   batch: [15, { digest, requests: batch, sequence: withDefault(index, logIndex(0)) }],
+  tombstones: [16, { keys: list(key, limits.scanEntriesMax), version }],
   lease: [10, { id: index, ttlMs: count, client: clientName }],
   lock: [
     11,
@@ -165,6 +166,8 @@ export function rowKey(row: StateRow | RemovedRow): string {
   switch (row.kind) {
     case 'item':
       return `k${row.key}`;
+    case 'tombstones':
+      return `t${row.version.index}`;
     case 'siblings':
       return `b${row.key}`;
     case 'session':

@@ -5,7 +5,7 @@ import { Readable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
 import { writeEntries } from '../../../src/cluster/data/bulk-writer.ts';
 import type { MovedEntry } from '../../../src/cluster/data/entry.ts';
-import { batchKeysMax, EntrySpool } from '../../../src/cluster/data/entry-spool.ts';
+import { EntrySpool, smallBatchKeys } from '../../../src/cluster/data/entry-spool.ts';
 import { Remarks } from '../../../src/cluster/data/remarks.ts';
 import { noProgress, yieldToEventLoop } from '../../../src/cluster/wait-until.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
@@ -22,12 +22,12 @@ test('a failure to read a batch counts the writes that are still on their way', 
   const db = { batch: yieldToEventLoop } as never;
   const to = { db, kind: 'raft', conflicts: {} } as const;
   const writing = { keys: 500, remarks: new Remarks(), progress: noProgress };
-  await expect(writeEntries({ stages: [batches()] }, to, writing)).rejects.toThrow(
+  await expect(writeEntries({ readStages: () => [batches()] }, to, writing)).rejects.toThrow(
     'the source is gone\n2 of 500 keys were written',
   );
 });
 
-test('the spool returns each entry once, in small batches of one partition, and registrations last', async () => {
+test('the spool returns each entry once, in small sorted batches of one partition, and registrations last', async () => {
   const registration = entryOf(`${registrationPrefix}x`);
   const plain = Array.from({ length: 1000 }, (_, at) =>
     entryOf(`k${at}`, at % 400 === 0 ? 200_000 : 9),
@@ -36,7 +36,7 @@ test('the spool returns each entry once, in small batches of one partition, and 
   onTestFinished(() => spool.directory.remove());
   await spool.write(Readable.from([[registration], plain]));
   const [first = [], ...later] = await Promise.all(
-    spool.stages.map((each) => Array.fromAsync(each)),
+    spool.readStages(smallBatchKeys).map((each) => Array.fromAsync(each)),
   );
   expect(later).toEqual([[], [[registration]]]);
   const byKey = (entries: readonly MovedEntry[]) =>
@@ -44,7 +44,8 @@ test('the spool returns each entry once, in small batches of one partition, and 
   expect([first.flat().length, byKey(first.flat())]).toEqual([plain.length, byKey(plain)]);
   for (const batch of first) {
     expect(new Set(batch.map(({ key }) => groupOfKey(key, 3))).size).toBe(1);
+    expect(batch.map(({ key }) => key)).toEqual(batch.map(({ key }) => key).sort());
     const hasLarge = batch.some(({ value }) => value.length > 9);
-    expect(batch.length).toBeLessThanOrEqual(hasLarge ? 1 : batchKeysMax);
+    expect(batch.length).toBeLessThanOrEqual(hasLarge ? 1 : smallBatchKeys);
   }
 });

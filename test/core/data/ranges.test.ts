@@ -2,10 +2,21 @@
 
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { groupId, logIndex } from '../../../src/core/model/ids.ts';
+import { groupId, logIndex, nodeId } from '../../../src/core/model/ids.ts';
 import type { DeletedRange } from '../../../src/core/model/key-range.ts';
 import { limits } from '../../../src/core/model/limits.ts';
-import { at, bytes, delRange, put, restored, rowsOf, Script, session } from './script.ts';
+import {
+  at,
+  bytes,
+  del,
+  delRange,
+  put,
+  restored,
+  rowsOf,
+  Script,
+  session,
+  tentative,
+} from './script.ts';
 
 function filled(...keys: readonly string[]): Script {
   const script = new Script();
@@ -51,6 +62,66 @@ test('entries that follow each other delete the keys of the range once, and no o
       },
     ),
   );
+});
+
+test('the tombstones of a range act as single deletes do, until they are purged', async () => {
+  const keys = ['a', 'b', 'c'] as const;
+  const step = fc.record({
+    kind: fc.constantFrom('put', 'expiring', 'merge', 'delete', 'delete', 'purge', 'restart'),
+    key: fc.constantFrom(...keys),
+    number: fc.nat({ max: 3 }),
+  });
+  const stateOf = ({ partition }: Script) => ({
+    rows: keys.map((key) => [partition.read(key), partition.expiryOf(key)]),
+    conflicts: partition.conflictRows(),
+  });
+  await fc.assert(
+    fc.property(fc.array(step, { size: 'medium' }), (steps) => {
+      const scripts = [new Script(), new Script()];
+      for (const [counter, { kind, key, number }] of steps.entries()) {
+        for (const [side, script] of scripts.entries()) {
+          const ref = session('c', counter + 1);
+          const write = {
+            from: 'node1#1',
+            counter: counter + 1,
+            key,
+            value: 'late',
+            hlc: at(1000 * number),
+          };
+          script.partition.setReplicas([nodeId('node1')]);
+          if (kind === 'put') script.write(put(key, 'v'), ref);
+          if (kind === 'expiring') script.write({ ...put(key, 'v'), ttlMs: 9 }, ref);
+          if (kind === 'merge')
+            script.merge({ ...tentative(write), appliedAt: logIndex(script.index) });
+          if (kind === 'purge') script.watermark('node1', Math.max(0, script.index - 2 * number));
+          if (kind === 'delete' && script.value(key) !== null)
+            script.write(side === 0 ? del(key) : delRange(key), ref);
+          if (kind === 'restart')
+            scripts[side] = new Script(restored(rowsOf(script.partition)), script.index);
+        }
+        const [single, ranged] = scripts.map(stateOf);
+        expect(ranged).toEqual(single);
+      }
+    }),
+    { numRuns: 300 },
+  );
+});
+
+test('the keys of an entry share a row of tombstones, up to a number of such rows', () => {
+  const count = (kind: string) =>
+    rowsOf(script.partition).filter((row) => row.kind === kind).length;
+  const script = filled('a', 'c');
+  script.write(delRange(''));
+  expect([count('tombstones'), count('item'), script.partition.read('b')]).toEqual([1, 0, null]);
+  for (let n = 0; n < limits.tombstonesRowsMax; n++) {
+    script.write(put(`k${n}`, 'v'));
+    script.write(delRange(''));
+  }
+  expect([count('tombstones'), count('item')]).toEqual([limits.tombstonesRowsMax, 1]);
+  script.partition.setReplicas([nodeId('node1')]);
+  expect(script.partition.oldestTombstoneNotPassedBy(nodeId('node1'))).toBe(3);
+  script.watermark('node1', script.index);
+  expect([count('tombstones'), count('item')]).toEqual([0, 0]);
 });
 
 test('a scan after a long range has exactly the keys around it', () => {

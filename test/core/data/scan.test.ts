@@ -4,7 +4,8 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Partition } from '../../../src/core/data/partition.ts';
 import { limits } from '../../../src/core/model/limits.ts';
-import { at, del, put, Script, tentative } from './script.ts';
+import { listPacked, unpackEntry } from '../../../src/core/model/packed-row.ts';
+import { at, del, newPartition, put, Script, tentative } from './script.ts';
 
 const page = (partition: Partition, range: Partial<Parameters<Partition['scan']>[0]> = {}) => {
   const { entries, next } = partition.scan({ prefix: '', after: null, limit: 100, ...range });
@@ -130,5 +131,44 @@ describe('a scan', () => {
     }
     script.write(put('same', 'v'));
     expect(page(script.partition).keys).toEqual(['same']);
+  });
+});
+
+describe('a page with packed entries', () => {
+  const range = { prefix: '', after: null, limit: 100 };
+
+  it('has the same entries and the same end as a page without', async () => {
+    const write = fc.record({
+      key: fc.string({ unit: fc.constantFrom('a', 'é', '😀'), minLength: 1, maxLength: 3 }),
+      length: fc.constantFrom(0, 1, 512, 513),
+      kind: fc.constantFrom('put', 'put', 'expiring', 'merge'),
+    });
+    let packedCount = 0;
+    await fc.assert(
+      fc.property(fc.array(write), fc.integer({ min: 1, max: 9 }), (writes, limit) => {
+        const script = new Script(newPartition({ unpackedMax: 1, scanBytesMax: 1100 }));
+        for (const [counter, { key, length, kind }] of writes.entries()) {
+          const value = 'v'.repeat(length);
+          const late = { from: 'node1#1', counter: counter + 1, key, value, hlc: at(9000) };
+          if (kind === 'merge') script.merge(tentative(late));
+          else script.write({ ...put(key, value), ...(kind === 'expiring' && { ttlMs: 9 }) });
+        }
+        script.partition.takeChanges();
+        const { entries, packed, next } = script.partition.scan({ ...range, limit, packs: true });
+        const unpacked = packed ? listPacked(packed).map(unpackEntry) : [];
+        packedCount += unpacked.length;
+        const all = [...entries, ...unpacked].sort((a, b) => (a.key < b.key ? -1 : 1));
+        expect({ entries: all, next }).toEqual(script.partition.scan({ ...range, limit }));
+      }),
+    );
+    expect(packedCount).toBeGreaterThan(0);
+  });
+
+  it('keeps the layout that other versions read', () => {
+    const script = new Script(newPartition({ unpackedMax: 0 }));
+    script.write(put('k', 'v'), undefined, at(2000, 7));
+    script.partition.takeChanges();
+    const rows = script.partition.scan({ ...range, packs: true }).packed?.rows;
+    expect(rows?.toHex()).toBe('3ff0000000000000409f4000000000000000000700000001000176');
   });
 });

@@ -17,6 +17,7 @@ import type { Replica } from '../../../src/core/replicas/replica.ts';
 import {
   at,
   del,
+  delRange,
   increment,
   newPartition,
   put,
@@ -106,6 +107,7 @@ interface Step {
 const kinds = [
   'put',
   'delete',
+  'range',
   'increment',
   'conditional',
   'merge',
@@ -183,6 +185,8 @@ class Pair {
         return script.write(put(key, `v${number}`), ref);
       case 'delete':
         return script.write(del(key), ref);
+      case 'range':
+        return script.write(delRange('', { from: key, limit: 1 + (number % 3) }), ref);
       case 'increment':
         return script.write(increment(`n${number % 2}`), ref);
       case 'conditional':

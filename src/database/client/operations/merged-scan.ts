@@ -4,10 +4,17 @@
 
 import type { GroupId } from '../../../core/model/ids.ts';
 import type { GroupPage, Others, ScanEntry } from '../../../core/model/operation.ts';
+import {
+  listPacked,
+  type PackedEntries,
+  type PackedEntry,
+  unpackEntry,
+} from '../../../core/model/packed-row.ts';
 import { paginate } from '../../../foundation/pages.ts';
 
 export interface Page extends Others<GroupPage> {
   readonly entries: readonly ScanEntry[];
+  readonly packed?: PackedEntries;
   /** Start of the next page; null at the end. */
   readonly next: string | null;
 }
@@ -17,6 +24,7 @@ export interface PageQuery {
   readonly after: string | null;
   readonly limit: number;
   readonly others?: readonly GroupId[];
+  readonly packs?: boolean;
 }
 
 export interface MergeOptions {
@@ -31,6 +39,8 @@ export interface MergeOptions {
   /** Lets the event loop send requests and receive pages. */
   nextTurn(): Promise<void>;
 }
+
+type Fetched = ScanEntry | PackedEntry;
 
 /** The first pages are small, because the scan cannot yield an entry until every partition has sent one. */
 const firstPageEntriesMax = 128;
@@ -55,9 +65,8 @@ export async function* mergePartitions(options: MergeOptions): AsyncGenerator<Sc
     // A caller that has come this far probably reads on, so the nodes work while it does. If it blocks the
     // event loop, such a request can time out, so its failure does not count: the page is requested again.
     const ahead = goesOn && round > 0 ? Promise.allSettled(refill()) : null;
-    if (ahead !== null) await options.nextTurn();
-    for (const [at, page] of [...paginate(merge(runs).slice(0, count))].entries()) {
-      if (ahead !== null && at > 0) await options.nextTurn();
+    for (const page of paginate(merge(runs).values().take(count).map(unpackIfNeeded))) {
+      if (ahead !== null) await options.nextTurn();
       yield page;
     }
     if (!goesOn) return;
@@ -83,23 +92,28 @@ export async function fetchFirstPages(options: MergeOptions): Promise<GroupPage[
 }
 
 /** Removes the entries before which no partition can send another. */
-function takeReady(cursors: readonly Cursor[]): ScanEntry[][] {
+function takeReady(cursors: readonly Cursor[]): Fetched[][] {
   let lowest: Cursor | undefined;
   for (const each of cursors)
     if (each.hasMore && (lowest === undefined || each.reached < lowest.reached)) lowest = each;
   return cursors.map((each) => each.take(each === lowest ? undefined : lowest?.reached));
 }
 
-function merge(runs: readonly ScanEntry[][]): ScanEntry[] {
-  const entries = ([] as ScanEntry[]).concat(...runs);
+function merge(runs: readonly (readonly Fetched[])[]): Fetched[] {
+  const entries = ([] as Fetched[]).concat(...runs);
   // Partitions order their keys by UTF-16 code units, as `<` does. etcd has one, and orders them by bytes.
   return runs.length === 1 ? entries : entries.sort((a, b) => (a.key < b.key ? -1 : 1));
+}
+
+/** Entries are unpacked late, so that the garbage collector need not copy them while they wait. */
+function unpackIfNeeded(entry: Fetched): ScanEntry {
+  return 'view' in entry ? unpackEntry(entry) : entry;
 }
 
 class Cursor {
   readonly #options: MergeOptions;
   #lastPage: Omit<GroupPage, 'entries'> & { readonly length: number };
-  #entries: ScanEntry[];
+  #entries: Fetched[];
 
   constructor({ group, entries, next }: GroupPage, options: MergeOptions) {
     this.#options = options;
@@ -122,13 +136,18 @@ class Cursor {
 
   async fetch(limit: number): Promise<void> {
     const { group, next: after } = this.#lastPage;
-    const { entries, next } = await this.#options.fetchPage({ group, after, limit });
+    // PBFT has one partition. Its older nodes would drop this field, and then find the signature wrong.
+    const packs = this.#options.partitions.flat().length > 1 && { packs: true };
+    const page = await this.#options.fetchPage({ group, after, limit, ...packs });
+    const { packed, next } = page;
+    const runs = [page.entries, packed ? listPacked(packed) : []];
+    const entries = merge(runs.filter(({ length }) => length > 0));
     this.#entries = this.#entries.concat(entries);
     this.#lastPage = { group, next, length: entries.length };
   }
 
   /** Removes the entries up to the key `last`, or all of them. */
-  take(last: string | undefined): ScanEntry[] {
+  take(last: string | undefined): Fetched[] {
     const count = this.#entries.findLastIndex(({ key }) => last === undefined || key <= last) + 1;
     return this.#entries.splice(0, count);
   }

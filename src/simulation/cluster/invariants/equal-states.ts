@@ -2,7 +2,7 @@
 // old write can return.
 
 import type { Ready } from '../../../core/contract.ts';
-import type { RemovedRow, StateRow } from '../../../core/model/applied-state.ts';
+import type { RemovedRow, StateRow, TombstonesRow } from '../../../core/model/applied-state.ts';
 import {
   type GroupId,
   type LogIndex,
@@ -208,6 +208,9 @@ export class TombstonePurges implements Invariant {
     for (const { group, clear, rows, removed, point } of state?.changes ?? []) {
       if (clear) this.#stored.get(`${storageId} ${group}`).clear();
       const from = this.#storedAt.get(`${storageId} ${group}`) ?? logIndex(0);
+      // A key that was written and then deleted with a range has no item row, but still a tombstone.
+      for (const key of rows.flatMap((row) => (row.kind === 'tombstones' ? row.keys : [])))
+        this.#stored.get(`${storageId} ${group}`).delete(key);
       for (const row of removed) {
         this.#onRemoved({ name, storageId }, group, { row, from, to: point.index });
       }
@@ -268,6 +271,7 @@ export class TombstonePurges implements Invariant {
   #store(storageId: StorageId, group: GroupId, rows: readonly StateRow[]): void {
     const stored = this.#stored.get(`${storageId} ${group}`);
     for (const row of rows) {
+      if (row.kind === 'tombstones') stored.set(describeKeys(row), row.version.index);
       if (row.kind !== 'item') continue;
       if (row.value === null) stored.set(row.key, row.version.index);
       else stored.delete(row.key);
@@ -279,10 +283,11 @@ export class TombstonePurges implements Invariant {
     group: GroupId,
     { row, from, to }: { row: RemovedRow; from: LogIndex; to: LogIndex },
   ): void {
-    if (row.kind !== 'item') return;
+    if (row.kind !== 'item' && row.kind !== 'tombstones') return;
     const stored = this.#stored.get(`${storageId} ${group}`);
-    const index = stored.get(row.key);
-    stored.delete(row.key);
+    const key = row.kind === 'item' ? row.key : describeKeys(row);
+    const index = stored.get(key);
+    stored.delete(key);
     if (index === undefined) return;
     const points = this.#purgePoints(group, { from, to });
     if (points.some((point) => this.#behind(group, point, index).length === 0)) return;
@@ -290,10 +295,14 @@ export class TombstonePurges implements Invariant {
     const why = behind.length > 0 ? `${behind.join(', ')} had not passed it` : 'nothing allowed it';
     throw new Violation(
       'tombstone-purge',
-      `group ${group}: ${name} purged the tombstone of ${row.key} at index ${index}, although ${why}`,
+      `group ${group}: ${name} purged the tombstone of ${key} at index ${index}, although ${why}`,
       { group },
     );
   }
+}
+
+function describeKeys({ version }: Pick<TombstonesRow, 'version'>): string {
+  return `the range of entry ${version.index}`;
 }
 
 /**

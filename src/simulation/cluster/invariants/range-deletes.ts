@@ -22,7 +22,7 @@ export function checkRangeDeletes(references: ApplyObserver): void {
 function findMistake(
   { prefix, from, before, limit }: RangeDelete,
   { count, next }: DeletedRange,
-  { partition, changes, lockedBy }: Applied,
+  { index, partition, changes, lockedBy }: Applied,
 ): string | null {
   const isPassed = (key: string) =>
     key.startsWith(prefix) &&
@@ -33,7 +33,8 @@ function findMistake(
   if (skipped !== undefined) return `passed ${skipped}, which has a value or a lock`;
   for (const { key } of changes) {
     if (!isPassed(key)) return `deleted ${key}, which is outside its range`;
-    if (partition.read(key)?.value !== null) return `left no tombstone for ${key}`;
+    const row = partition.read(key);
+    if (row?.value !== null || row.version.index !== index) return `left no tombstone for ${key}`;
   }
   if (count === changes.length && count <= limit) return null;
   return `reported ${count} keys and deleted ${changes.length}, with a limit of ${limit}`;

@@ -114,7 +114,7 @@ function formatResult(result: Result): string {
     case 'read':
       return result.value === null ? 'absent' : `${textOf(result.value)}`;
     case 'scanned':
-      return `${result.entries.length} keys`;
+      return `${result.entries.length + (result.packed?.keys.length ?? 0)} keys`;
     case 'refused':
       return `refused, ${result.refusal.reason}, effect ${result.refusal.effect}`;
     default:
