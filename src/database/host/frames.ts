@@ -6,6 +6,7 @@ import type { ControlRow } from '../../core/model/control-row.ts';
 import type { ClusterId, ConnectionId, Lane, NodeId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import { type Reply, type Result, requestBytes } from '../../core/model/operation.ts';
+import { type PackedEntries, packedHeadBytes } from '../../core/model/packed-row.ts';
 import { partBytes, siblingBytes, wireBytes } from '../../core/model/transaction.ts';
 import type { PbftMessage } from '../../core/pbft/contract.ts';
 import { decodePeerFrame, encodePeerFrame, type PeerHeader } from '../../foundation/wire/frame.ts';
@@ -126,11 +127,10 @@ function resultBytes(result: Result): number {
   if (result.kind === 'conflicts' && result.conflicts.length > 0) return limits.scanBytesMax;
   if (result.kind === 'deleted') return 128 + (result.next?.length ?? 0);
   if (result.kind === 'records') return 128 + result.records.text.length;
-  if (result.kind === 'scanned' && result.packed) return limits.scanBytesMax;
   if (result.kind === 'scanned')
     return [result, ...(result.others ?? [])].reduce(
       (sum, { entries }) => sum + 128 + wireBytes(entries),
-      0,
+      result.packed ? packedBytes(result.packed) : 0,
     );
   if (result.kind === 'replica') return 4096 + (result.view?.value?.length ?? 0);
   if (result.kind === 'control')
@@ -142,6 +142,11 @@ function resultBytes(result: Result): number {
       0,
     );
   return 128;
+}
+
+function packedBytes({ keys, rows }: PackedEntries): number {
+  const valueBytes = rows.length - keys.length * packedHeadBytes;
+  return wireBytes(keys.map((key) => ({ key, value: null }))) + valueBytes;
 }
 
 function rowBytes({ members, removed, placement }: ControlRow): number {

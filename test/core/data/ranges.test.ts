@@ -90,7 +90,7 @@ test('the tombstones of a range act as single deletes do, until they are purged'
           };
           script.partition.setReplicas([nodeId('node1')]);
           if (kind === 'put') script.write(put(key, 'v'), ref);
-          if (kind === 'expiring') script.write({ ...put(key, 'v'), ttlMs: 9 }, ref);
+          if (kind === 'expiring') script.write(put(key, 'v', { ttlMs: 9 }), ref);
           if (kind === 'merge')
             script.merge({ ...tentative(write), appliedAt: logIndex(script.index) });
           if (kind === 'purge') script.watermark('node1', Math.max(0, script.index - 2 * number));

@@ -151,7 +151,7 @@ describe('a page with packed entries', () => {
           const value = 'v'.repeat(length);
           const late = { from: 'node1#1', counter: counter + 1, key, value, hlc: at(9000) };
           if (kind === 'merge') script.merge(tentative(late));
-          else script.write({ ...put(key, value), ...(kind === 'expiring' && { ttlMs: 9 }) });
+          else script.write(put(key, value, kind === 'expiring' ? { ttlMs: 9 } : {}));
         }
         script.partition.takeChanges();
         const { entries, packed, next } = script.partition.scan({ ...range, limit, packs: true });

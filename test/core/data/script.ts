@@ -51,6 +51,7 @@ export const session = (name: string, seq: number, more: Partial<SessionRef> = {
 interface Conditions {
   readonly ifVersion?: number;
   readonly context?: VersionVector;
+  readonly ttlMs?: number;
 }
 
 const conditions = ({ ifVersion, context }: Conditions) => ({
@@ -63,6 +64,7 @@ export const put = (key: string, value: string, more: Conditions = {}): WriteOpe
   key,
   value: bytes(value),
   ...conditions(more),
+  ...(more.ttlMs && { ttlMs: more.ttlMs }),
 });
 export const del = (key: string, more: Conditions = {}): WriteOperation => ({
   kind: 'delete',
