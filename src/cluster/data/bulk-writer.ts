@@ -25,7 +25,7 @@ import { isUserKey } from './user-entries.ts';
 
 /** More would keep other clients waiting, and displace changes before the watchers have asked for them. */
 const keysInFlightMax = 3072;
-/** Nodes need about 5% less time for the same keys than with small batches. */
+/** For nodes of dsys, which spend less time on a key in a larger batch. */
 const largeBatchKeys = 512;
 /** For a cluster without transactions. Limits the memory of the values that are being sent. */
 const singlesMax = 64;

@@ -30,7 +30,7 @@ export interface CheckedDestination extends Destination {
   readonly check?: WriteCheck;
 }
 
-/** A destination with fewer keys than this and than the source is listed, which is cheaper than reads. */
+/** A destination that has at most this many keys, and no more than the source, is listed instead of read. */
 const listedMax = 50_000;
 
 /** Applies the rules that need no request, in the order of the source, so an error names the first. */

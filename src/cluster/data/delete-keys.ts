@@ -41,10 +41,17 @@ export async function deleteKeys(
     if (!(await deleteRanges(db, options, onDeleted))) await deleteSingly(db, options, onDeleted);
     return deleted;
   } catch (cause) {
-    if (!(cause instanceof DsysError) || deleted === 0) throw cause;
-    const message = `${cause.message}; keys deleted before that: ${deleted}`;
-    throw cause.with({ message, details: { ...cause.details, deleted } });
+    throw cause instanceof DsysError ? withCount(cause, deleted) : cause;
   }
+}
+
+/** A request without a response may have deleted hundreds of keys, and several run at once. */
+function withCount(error: DsysError, deleted: number): DsysError {
+  const hint = 'to delete the remaining keys, repeat the command';
+  const advised = error.outcome === 'unknown' ? error.with({ hint }) : error;
+  if (deleted === 0) return advised;
+  const message = `${error.message}; keys deleted before that: at least ${deleted}`;
+  return advised.with({ message, details: { ...error.details, deleted } });
 }
 
 /** Returns false if each key needs a request of its own. */

@@ -6,7 +6,7 @@ import type { Pages } from '../../foundation/pages.ts';
 import { type MovedEntry, nameOf } from './entry.ts';
 import { badLine } from './entry-lines.ts';
 
-/** With a million different keys, one file in a hundred needs the second reading. */
+/** With a million different keys, one file in thousands needs the second reading. */
 const filterBytes = 16 << 20;
 const blockBytes = 128;
 const hashesPerKey = 8;

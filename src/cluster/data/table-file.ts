@@ -96,9 +96,8 @@ export async function* readTable(
 }
 
 function repeatsHeader(row: Row, names: readonly string[], { key }: FileOptions): boolean {
-  // Most rows differ in their first cell, and their others may be long.
-  if (key !== undefined && columnName(row.cells[0] ?? '') !== names[0]) return false;
   if (key !== undefined) return namesOf(row).join() === names.join();
+  // Values may be long, so converting each of them to a name would slow down a load.
   return row.cells.some((cell) => /^\s*"?key"?\s*$/i.test(cell)) && isHeader(namesOf(row));
 }
 

@@ -254,6 +254,9 @@ export class Departures {
       if (control?.raft.leader) this.#options.outbox.send(control.raft.leader, report);
       return;
     }
+    // A new leader may not have applied that the member was removed, and that its successor is leaving. The
+    // entry has no epoch, so it would release the successor. Reports are repeated.
+    if (control.point.term < control.raft.term) return;
     const departure = controlRow?.departures.find(
       (one) => one.node === node && one.epoch === epoch,
     );

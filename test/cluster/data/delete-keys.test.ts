@@ -7,6 +7,7 @@ import { features } from '../../../src/core/model/control-row.ts';
 import { nodeId, tick } from '../../../src/core/model/ids.ts';
 import type { Db } from '../../../src/database/client/api.ts';
 import { recordedDb } from '../../../src/database/client/recording-client.ts';
+import { DsysError } from '../../../src/foundation/errors.ts';
 import { inCluster } from '../../database/client/simulated.ts';
 
 const inside = Array.from({ length: 30 }, (_, at) => `job:${at + 10}`);
@@ -56,6 +57,18 @@ test('all keys are deleted although a recording begins meanwhile', () =>
     expect(await keysIn(db)).toEqual([]);
   }, small));
 
+test('a delete without a response may be repeated', async () => {
+  const lost = new DsysError({
+    code: 'outcome-unknown',
+    message: 'lost',
+    hint: 'do not repeat it',
+  });
+  const db = { deleteRange: () => Promise.reject(lost) };
+  await expect(deleteKeys(db as never)).rejects.toMatchObject({
+    hint: expect.stringContaining('repeat the command'),
+  });
+});
+
 test('an interruption says how many keys are gone', () =>
   inCluster(async (db) => {
     await fill(db);
@@ -64,7 +77,7 @@ test('an interruption says how many keys are gone', () =>
     const error = await deleteKeys(db, { signal: controller.signal }, progress).catch(
       (cause) => cause,
     );
-    expect(error.message).toContain(`keys deleted before that: ${error.details.deleted}`);
+    expect(error.message).toContain(`keys deleted before that: at least ${error.details.deleted}`);
     expect(error.details.deleted).toBeGreaterThan(0);
     expect((await keysIn(db)).length).toBeLessThanOrEqual(33 - error.details.deleted);
   }, small));

@@ -1,6 +1,7 @@
 // Members that leave or are replaced, and frames that do not come from members.
 
 import type { Input, MemberLists, Ready } from '../../../core/contract.ts';
+import type { ReportReleased } from '../../../core/messages.ts';
 import { epochOf } from '../../../core/model/configuration.ts';
 import type { ControlRow } from '../../../core/model/control-row.ts';
 import {
@@ -125,12 +126,15 @@ export class ReleaseReports implements Invariant {
 
   #look(
     machine: MachineView,
-    { node, groups }: { readonly node: NodeId; readonly groups: readonly GroupId[] },
+    { node, groups, epoch }: Pick<ReportReleased, 'node' | 'groups'> & { readonly epoch?: number },
   ): void {
     const state = machine.node?.replica(controlGroup)?.machine;
     if (state?.kind !== 'control') return;
     const departure = state.control.row.departures.find((each) => each.node === node);
     if (departure === undefined) return;
+    // A node may pass on a delayed report about an earlier disk with this name. If the leader believed it,
+    // its entry would fail this check.
+    if (epoch !== undefined && epoch < departure.epoch) return;
     for (const group of groups) {
       if (this.#hasReleased(group, node, departure.epoch)) continue;
       throw new Violation(

@@ -282,6 +282,11 @@ describe('a release is reported', () => {
     expect(() => says([without], { commit: 0, said: itself })).toThrow('is released');
   });
 
+  test('and may be passed on after a later member with that name has begun to leave', () => {
+    const messages = [{ to: node2, lane: 'raft', message: { ...report, epoch: 3 } }] as const;
+    expect(() => says([without], { commit: 0, said: { messages } })).not.toThrow();
+  });
+
   test('not for a configuration from before the member began to leave', () => {
     const older = change(1, { voters: [node1, node2], epoch: 4 });
     expect(() => says([older], { commit: 1, said: sent })).toThrow(
