@@ -60,6 +60,7 @@ test('all keys are deleted although a recording begins meanwhile', () =>
 test('a delete without a response may be repeated', async () => {
   const lost = new DsysError({
     code: 'outcome-unknown',
+    outcome: 'unknown',
     message: 'lost',
     hint: 'do not repeat it',
   });
