@@ -308,6 +308,7 @@ export type Bounds = Pick<
  * surrogate counts as 3 bytes, like the replacement character.
  */
 export function utf8Length(text: string): number {
+  if (!/[\u0080-\uffff]/.test(text)) return text.length;
   let bytes = 0;
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i);
