@@ -63,8 +63,9 @@ async function save({ home }: BenchCluster) {
     reject: false,
   });
   const peakMiB = Number(stderr.split('\n').at(-1)) / 1024;
-  // During faults, the command may find no instant to save.
-  if (exitCode === 3) return { sum: null, durationMs, peakMiB };
+  // During faults, the command may find no instant to save, or a node whose unmerged writes are unknown.
+  if (exitCode === 3 || stdout.includes('"refused":["unmerged"]'))
+    return { sum: null, durationMs, peakMiB };
   if (exitCode !== 0) throw new Error(stdout + stderr);
   const input = createReadStream(path);
   let sum = 0;
