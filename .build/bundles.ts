@@ -43,6 +43,7 @@ const programs = [
   'cluster/processes/reaper',
   'harness/maelstrom/simulated/worker',
   'harness/mail/main',
+  'cluster/data/table-thread',
   'harness/proxy/lookup-thread',
   'harness/proxy/main',
   'harness/servers/adapters/worker',

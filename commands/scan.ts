@@ -4,7 +4,7 @@
 import { type Cluster, openCluster } from '../src/cluster/cluster.ts';
 import { nameOf, withMachineTime } from '../src/cluster/data/entry.ts';
 import { jsonFields } from '../src/cluster/data/json-fields.ts';
-import { noteStreamed } from '../src/cluster/data/streaming-heap.ts';
+import { limitHeap } from '../src/cluster/data/streaming-heap.ts';
 import { scanUserEntries } from '../src/cluster/data/user-entries.ts';
 import type { Db, ReadResult, ScanOptions } from '../src/database/client/api.ts';
 import { type PagedEntry, pagesOf } from '../src/database/client/scan-pages.ts';
@@ -87,7 +87,7 @@ async function scanAll(cluster: Cluster, flags: ScanFlags, onPage: (page: PagedE
   const { aheadMs } = readJump(cluster.paths.root);
   const scan = async (db: Db, options: ScanOptions) => {
     for await (const page of pagesOf(scanUserEntries(db, { ...options, ...range }))) {
-      noteStreamed(page);
+      limitHeap(page);
       onPage(page.map((entry) => withMachineTime(entry, aheadMs)));
     }
   };

@@ -13,7 +13,7 @@ import type { Pages } from '../../foundation/pages.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import type { MovedEntry } from './entry.ts';
-import { noteStreamed } from './streaming-heap.ts';
+import { limitHeap } from './streaming-heap.ts';
 import { stageOf } from './user-entries.ts';
 
 /** A transaction of etcd can have 128 operations. It also limits the entries that wait for the file. */
@@ -89,7 +89,7 @@ export class EntrySpool {
 
   async *#serialize(pages: Pages<MovedEntry>): AsyncGenerator<Buffer> {
     for await (const page of pages) {
-      noteStreamed(page);
+      limitHeap(page);
       const full: Buffer[] = [];
       for (const entry of page) {
         const at = stageOf(entry) * this.#partitions + groupOfKey(entry.key, this.#partitions) - 1;

@@ -2,29 +2,24 @@
 // PostgreSQL's COPY. Cells stay text. The first rows decide the separator and the columns; if they allow two
 // readings, the file is refused.
 
-import { pipeline, Readable } from 'node:stream';
-import { CsvError, type Options, parse } from 'csv-parse';
 import { assert } from '../../core/model/assert.ts';
-import { limits } from '../../core/model/limits.ts';
 import { findInvisible } from '../../foundation/input/characters.ts';
-import { lineAt } from '../../foundation/input/lines.ts';
 import { textPieces } from '../../foundation/input/text-file.ts';
 import type { Pages } from '../../foundation/pages.ts';
 import { listSome } from '../../foundation/phrases.ts';
-import { yieldToEventLoop } from '../wait-until.ts';
 import { type MovedEntry, nameOf } from './entry.ts';
 import { badLine, inLine } from './entry-lines.ts';
 import { type FileOptions, formatOfName } from './formats.ts';
 import type { Remarks } from './remarks.ts';
 import { columnName, extraColumns, fromCells, isHeader, quoteCell } from './table-cells.ts';
-
-interface Row {
-  /** The line on which the row begins. */
-  readonly line: number;
-  readonly cells: readonly string[];
-  /** The row as it is written, with its quotes. */
-  readonly raw: string;
-}
+import {
+  isBlank,
+  quoteHint,
+  type Row,
+  readAllRows,
+  readRows,
+  separatorLine,
+} from './table-rows.ts';
 
 interface Layout {
   readonly delimiter: string;
@@ -44,9 +39,6 @@ interface Columns {
 
 const separators = [',', ';', '\t', '|'];
 const sampleRows = 100;
-/** Excel takes the separator from such a first line. */
-const separatorLine = /^\uFEFF?"?sep=(.)"?\s*$/i;
-const quoteHint = 'put the whole cell in quotes, and write each quote inside it twice';
 
 export async function* readTable(
   path: string,
@@ -92,7 +84,7 @@ export async function* readTable(
     isFirst = false;
     return Object.assign(entry, { line });
   };
-  for await (const rows of readRows(path, options, dialect)) yield rows.flatMap(toEntry);
+  for await (const rows of readAllRows(path, options, dialect)) yield rows.flatMap(toEntry);
 }
 
 function repeatsHeader(row: Row, names: readonly string[], { key }: FileOptions): boolean {
@@ -272,54 +264,6 @@ async function readSample(path: string, options: FileOptions, delimiter: string)
   return rows;
 }
 
-/** The rows that are not empty. */
-async function* readRows(
-  path: string,
-  { encoding, format }: FileOptions,
-  dialect: Options,
-): Pages<Row> {
-  let next = 1;
-  // The parser's own count of lines is too high after a CRLF in quotes.
-  const numbered = ({ record: cells, raw }: { record: string[]; raw: string }): Row | null => {
-    const line = next;
-    next += cells.reduce((lines, cell) => lines + lineAt(cell, cell.length) - 1, 1);
-    const isEnd = format === 'postgres' && raw.trim() === '\\.';
-    const isSkipped = isEnd || cells.every(isBlank) || (line === 1 && separatorLine.test(raw));
-    return isSkipped ? null : { line, cells, raw };
-  };
-  const parser = parse({
-    ...dialect,
-    ...(format === 'postgres' && { quote: false }),
-    record_delimiter: ['\r\n', '\n', '\r'],
-    relax_column_count: true,
-    // Scripts write values such as {"name":"Alice"} without quotes around them.
-    relax_quotes: true,
-    max_record_size: 4 * limits.valueBytesMax,
-    raw: true,
-    on_record: numbered as never,
-  });
-  // An error of either stream ends the loop below.
-  pipeline(Readable.from(readPieces(path, encoding), { highWaterMark: 1 }), parser, () => {});
-  try {
-    for await (const first of parser) {
-      const rows: Row[] = [first];
-      while (parser.readableLength > 0) rows.push(parser.read());
-      yield rows;
-    }
-  } catch (cause) {
-    if (!(cause instanceof CsvError)) throw cause;
-    const why = cause.code === 'CSV_MAX_RECORD_SIZE' ? 'is longer than 4 MiB, or has' : 'has';
-    throw badLine(next, `${why} a quote that is never closed`, quoteHint);
-  }
-}
-
-async function* readPieces(path: string, encoding: string | undefined): AsyncGenerator<string> {
-  for (const piece of textPieces(path, encoding)) {
-    yield piece;
-    await yieldToEventLoop();
-  }
-}
-
 function skipTitle(row: Row, header: Row, remarks: Remarks): void {
   const [title = '', ...others] = row.cells.filter((cell) => !isBlank(cell));
   const why = `has several cells, but is above the header in line ${header.line}`;
@@ -402,8 +346,4 @@ function widthOf(cells: readonly string[]): number {
 
 function namesOf({ cells }: Row): string[] {
   return cells.map(columnName);
-}
-
-function isBlank(cell: string): boolean {
-  return cell.trim() === '';
 }

@@ -138,6 +138,18 @@ describe('a table', () => {
     });
     await fc.assert(property, { numRuns: 8 });
   });
+
+  test('that is large enough for a thread gives the same rows and errors', async () => {
+    const rows = Array.from({ length: 3000 }, (_, at) => [`k${at}`, `é😀\r\n${'x'.repeat(1000)}`]);
+    const text = `key,value\n${rows.map(([key, value]) => `${key},"${value}"\n`).join('')}`;
+    expect((await load(text)).rows).toEqual(rows);
+    await expect(load(`${text}a,"b`)).rejects.toThrow('line 6002 has a quote that is never closed');
+    await expect(load(`${text}a,b,c`)).rejects.toThrow('line 6002 has 3 columns');
+    await expect(load(Buffer.concat([Buffer.from(text), Buffer.of(0xff)]))).rejects.toMatchObject({
+      message: expect.stringMatching(/a\.csv is not UTF-8 text$/),
+      hint: expect.stringContaining('--encoding windows-1252'),
+    });
+  });
 });
 
 describe('JSON lines', () => {
