@@ -15,7 +15,7 @@ import { FileDraft, pieceBytes, readPieces } from './file-draft.ts';
 import { type ExportFormat, exportFormats, type Format, formatOfName } from './formats.ts';
 import { jsonFields } from './json-fields.ts';
 import { type DataWarning, Remarks } from './remarks.ts';
-import { limitHeap } from './streaming-heap.ts';
+import { noteStreamed } from './streaming-heap.ts';
 import { extraColumns, formatRow, toCells } from './table-cells.ts';
 import { isLargeCollection, isUserKey } from './user-entries.ts';
 
@@ -92,7 +92,7 @@ export class ExportDraft extends FileDraft {
     let last: string | undefined;
     try {
       for await (const page of pages) {
-        limitHeap(page);
+        noteStreamed(page);
         for (const entry of page.filter((each) => this.#admit(each))) {
           if (last !== undefined) file.write(last + comma);
           last = JSON.stringify(this.#toRecord(entry));
