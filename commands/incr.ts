@@ -4,7 +4,7 @@ import { advice, type DsysError, dsys } from '../src/foundation/errors.ts';
 import { parseWhole } from '../src/foundation/home/settings.ts';
 import { presentWrite, tryToRead } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
+import { dataFlags, fenceFlag, keyArgument, parseTtl, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { oneLine, printable } from '../src/ui/terminal/text.ts';
 import { brief } from '../src/verification/checkers/evidence.ts';
@@ -22,13 +22,23 @@ export default class Incr extends DsysCommand<typeof Incr> {
       description: 'amount; may be negative',
     }),
   };
-  static override flags = { ...dataFlags('incr'), ...fenceFlag };
+  static override flags = {
+    ...dataFlags('incr'),
+    ...fenceFlag,
+    ttl: timeFlag({
+      description: 'if this creates the key, delete it after this time',
+      parse: async (text) => parseTtl(text),
+    }),
+  };
   static override examples = ['<%= config.bin %> incr visits', '<%= config.bin %> incr stock -5'];
 
   async execute({ args, flags, output, served }: Input<typeof Incr>): Promise<CommandResult> {
     const delta = parseWhole(args.delta, bounds);
     const write = { key: args.key, flags, output, cluster: served?.cluster };
-    const shown = await presentWrite(write, (db, options) => db.incr(args.key, delta, options));
+    const expiry = flags.ttl === undefined ? {} : { ttlMs: flags.ttl };
+    const shown = await presentWrite(write, (db, options) =>
+      db.incr(args.key, delta, { ...options, ...expiry }),
+    );
     if (shown.failure?.code === 'not-a-number') {
       const read = await tryToRead(args.key, flags, served?.cluster);
       return { ...shown, failure: withValue(shown.failure, args.key, read?.text ?? null) };

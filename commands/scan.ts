@@ -1,19 +1,20 @@
-// `dsys scan`: lists keys and values in key order. Pages are read one after another, not from one
-// snapshot. Text is printed page by page, so memory use does not grow; JSON is collected into one value.
+// `dsys scan`: lists keys and values in key order, or counts them.
+// Text is printed page by page, so memory use does not grow; JSON is collected into one value.
 
 import { type Cluster, openCluster } from '../src/cluster/cluster.ts';
 import { nameOf, withMachineTime } from '../src/cluster/data/entry.ts';
 import { jsonFields } from '../src/cluster/data/json-fields.ts';
 import { limitHeap } from '../src/cluster/data/streaming-heap.ts';
-import { scanUserEntries } from '../src/cluster/data/user-entries.ts';
+import { countUserEntries, scanUserEntries } from '../src/cluster/data/user-entries.ts';
 import type { Db, ReadResult, ScanOptions } from '../src/database/client/api.ts';
 import { type PagedEntry, pagesOf } from '../src/database/client/scan-pages.ts';
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { readJump } from '../src/foundation/home/clock-file.ts';
+import { ifPossible } from '../src/foundation/if-possible.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { runOperation } from '../src/ui/cli/cluster/data.ts';
 import { DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { dataFlags, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { boundFlags, dataFlags, numberFlag, rangeOf, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
 import { expiryText, oneLine, printable } from '../src/ui/terminal/text.ts';
 
@@ -24,13 +25,16 @@ export default class Scan extends DsysCommand<typeof Scan> {
     ...dataFlags('scan'),
     timeout: timeFlag({ description: 'timeout of a page (default: 1s, or 10s at level one)' }),
     prefix: Flags.string({ char: 'p', description: 'only keys with this prefix', helpValue: 'P' }),
-    after: Flags.string({
-      description: 'only keys after this one, for the next page',
-      helpValue: 'KEY',
-    }),
+    ...boundFlags,
+    reverse: Flags.boolean({ description: 'begin with the highest key' }),
+    count: Flags.boolean({ description: 'print only the number of keys', exclusive: ['limit'] }),
     limit: numberFlag({ description: 'maximum number of entries', min: 1, max: 1_000_000_000 })(),
   };
-  static override examples = ['<%= config.bin %> scan --prefix user: --limit 10'];
+  static override examples = [
+    '<%= config.bin %> scan --prefix user: --limit 10',
+    '<%= config.bin %> scan --prefix order: --reverse --limit 10',
+    '<%= config.bin %> scan --after a --before n --count',
+  ];
 
   async execute(input: Input<typeof Scan>): Promise<CommandResult> {
     return runScan(input);
@@ -57,7 +61,7 @@ async function runScan({ flags, output, served }: Input<typeof Scan>): Promise<C
     countLosses(entry, losses);
     return entryLine(entry);
   };
-  const { durationMs, undecided } = await scanAll(cluster, flags, (page) => {
+  const { durationMs, undecided, count, cursor } = await scanAll(cluster, flags, (page) => {
     for (const { key, value } of page) bytes += key.length + value.length + versionBytes;
     served?.checkSize(bytes);
     if (output.json)
@@ -67,32 +71,37 @@ async function runScan({ flags, output, served }: Input<typeof Scan>): Promise<C
   });
   if (undecided.length > 0) output.note(describeUndecided(undecided.length));
   if (losses.size > 0) output.note(describeLosses(losses, cluster, flags));
-  if (!output.json) return noOutput;
   const { consistency } = flags;
   const warning = undecided.length === 0 ? {} : { undecidedPartitions: undecided };
-  const json = { entries, count: entries.length, consistency, durationMs, ...warning };
+  if (count !== null)
+    return { json: { count, ...warning }, text: () => [String(count)], names: [String(count)] };
+  if (!output.json) return noOutput;
+  const json = { entries, count: entries.length, cursor, consistency, durationMs, ...warning };
   return { json, text: () => [], names: [] };
 }
 
 async function scanAll(cluster: Cluster, flags: ScanFlags, onPage: (page: PagedEntry[]) => void) {
-  const prefix = flags.prefix === undefined ? {} : { prefix: flags.prefix };
   const limit = flags.limit === undefined ? {} : { limit: flags.limit };
   const undecided = new Set<number>();
   const range = {
-    ...prefix,
+    ...rangeOf(flags),
     ...limit,
-    ...(flags.after && { after: flags.after }),
+    ...(flags.reverse && !flags.count && { reverse: true }),
     onUndecided: (partition: number) => undecided.add(partition),
   };
   const { aheadMs } = readJump(cluster.paths.root);
   const scan = async (db: Db, options: ScanOptions) => {
-    for await (const page of pagesOf(scanUserEntries(db, { ...options, ...range }))) {
+    if (flags.count)
+      return { count: await countUserEntries(db, { ...options, ...range }), cursor: null };
+    const entries = scanUserEntries(db, { ...options, ...range });
+    for await (const page of pagesOf(entries)) {
       limitHeap(page);
       onPage(page.map((entry) => withMachineTime(entry, aheadMs)));
     }
+    return { count: null, cursor: ifPossible(() => entries.cursor) };
   };
-  const { durationMs } = await runOperation(flags, scan, cluster);
-  return { durationMs, undecided: [...undecided].sort((a, b) => a - b) };
+  const { result, durationMs } = await runOperation(flags, scan, cluster);
+  return { ...result, durationMs, undecided: [...undecided].sort((a, b) => a - b) };
 }
 
 function describeUndecided(count: number): string {

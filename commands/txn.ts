@@ -3,6 +3,7 @@
 import { type Cluster, openCluster } from '../src/cluster/cluster.ts';
 import { withConnection } from '../src/cluster/connection.ts';
 import { jsonValue } from '../src/cluster/data/json-fields.ts';
+import { isJsonSteps, parseJsonSteps } from '../src/cluster/data/json-steps.ts';
 import {
   parseLine,
   parsePair,
@@ -12,7 +13,7 @@ import {
   type ScriptRead,
   type TxnStep,
 } from '../src/cluster/data/txn.ts';
-import type { Fence, TransactionOptions } from '../src/database/client/api.ts';
+import type { BatchOperation, Fence, TransactionOptions } from '../src/database/client/api.ts';
 import { readGivenFile } from '../src/foundation/atomic-files.ts';
 import { advice, DsysError, dsys, exitCodes, usageError } from '../src/foundation/errors.ts';
 import { decodeText } from '../src/foundation/input/text-file.ts';
@@ -37,7 +38,8 @@ export default class Txn extends DsysCommand<typeof Txn> {
     file: Args.string({
       name: 'FILE',
       ignoreStdin: true,
-      description: 'one step on each line (see docs/reference/transaction-files.md); - is stdin',
+      description:
+        'JSON, or one step on each line (see docs/reference/transaction-files.md); - is stdin',
     }),
   };
   static override flags = {
@@ -58,7 +60,7 @@ export default class Txn extends DsysCommand<typeof Txn> {
   async execute({ args, flags, output, served }: Input<typeof Txn>): Promise<CommandResult> {
     const given = stepsOfFlags(flags);
     refuseUnordered(given, this.argv);
-    const steps = served ? given : await readSteps(args.file, given);
+    const steps = served ? servedSteps(args, given) : await readSteps(args.file, given);
     if (steps === null) return askSteps(flags, output);
     if (steps.length > 0) return presentTransaction(flags, steps, output, served?.cluster);
     throw usageError(
@@ -81,11 +83,27 @@ interface TransactionFlags {
 /** The timeout of an interactive transaction, because a person needs more time than a program. */
 const conversationMs = 60 * 60 * 1000;
 
+/** Lines and flags run one after the other, and JSON steps as a batch. */
+type Steps = readonly TxnStep[] | readonly BatchOperation[];
+
+function servedSteps(fields: object, given: readonly TxnStep[]): Steps {
+  if (!('steps' in fields)) return given;
+  if (given.length === 0) return parseJsonSteps(String(fields.steps));
+  throw usageError(
+    'steps cannot be combined with check, get, put or del',
+    'give all of them as steps',
+  );
+}
+
+function parseFile(text: string): Steps {
+  return isJsonSteps(text) ? parseJsonSteps(text) : parseScript(text);
+}
+
 /** Reads the steps from the flags, a file or stdin. Returns null if they must be asked for interactively. */
 async function readSteps(
   file: string | undefined,
   steps: readonly TxnStep[],
-): Promise<readonly TxnStep[] | null> {
+): Promise<Steps | null> {
   if (steps.length > 0) {
     if (file !== undefined)
       throw usageError('a file and flags cannot be combined', 'give all steps in one of them');
@@ -95,10 +113,10 @@ async function readSteps(
   if (file !== undefined && file !== '-') {
     const text = readGivenFile(file, 'a transaction, or - for stdin');
     if (!isStandardInput(file)) refuseOwnInput('a file');
-    return parseScript(text);
+    return parseFile(text);
   }
   if (file === '-' || hasPipedInput()) {
-    return parseScript(decodeText(await readStandardInput(), 'stdin'));
+    return parseFile(decodeText(await readStandardInput(), 'stdin'));
   }
   const { canAsk } = await import('../src/ui/terminal/prompts.ts');
   return canAsk() ? null : [];
@@ -141,18 +159,22 @@ function stepsOfFlags(flags: TransactionFlags): readonly TxnStep[] {
 
 async function presentTransaction(
   flags: TransactionFlags,
-  steps: readonly TxnStep[],
+  steps: Steps,
   output: Output,
   opened?: Cluster,
 ): Promise<CommandResult> {
   try {
-    const writes = steps.some(({ kind }) => ['put', 'del', 'incr'].includes(kind));
+    const writes = steps.some((step) =>
+      ['put', 'del', 'incr'].some((kind) => ('kind' in step ? step.kind === kind : kind in step)),
+    );
     const cluster =
       opened ?? (await (writes ? openForWriting(flags.name, output) : openCluster(flags.name)));
-    const { reads, txnId } = await withConnection(cluster, (db) =>
-      runScript(db, steps, optionsOf(flags)),
-    );
-    const json = { outcome: 'ok', committed: true, reads: reads.map(readJson), txnId };
+    const { reads, txnId, ...written } = await withConnection(cluster, async (db) => {
+      if (isScript(steps)) return runScript(db, steps, optionsOf(flags));
+      const { id, values, ...results } = await db.batch(steps, optionsOf(flags));
+      return { reads: values, txnId: writes ? id : null, ...results };
+    });
+    const json = { outcome: 'ok', committed: true, reads: reads.map(readJson), ...written, txnId };
     const done = txnId === null ? 'OK nothing was written' : `OK committed as ${txnId}`;
     return { json, text: () => [...reads.map(readLine), done], names: reads.map(({ key }) => key) };
   } catch (cause) {
@@ -161,6 +183,10 @@ async function presentTransaction(
     const json = { outcome: failure.outcome, committed: false, reads: [], txnId: null };
     return { json, text: () => [], names: [], failure };
   }
+}
+
+function isScript(steps: Steps): steps is readonly TxnStep[] {
+  return steps.every((step) => 'kind' in step);
 }
 
 /** Each step is executed when it is typed, and all of them are committed at the end. */

@@ -21,7 +21,7 @@ export default class Watch extends DsysCommand<typeof Watch> {
     ...clusterFlag,
     prefix: Flags.string({ char: 'p', description: 'only keys with this prefix', helpValue: 'P' }),
     from: Flags.string({
-      description: 'continue after the change with this cursor',
+      description: 'continue after the change or scan with this cursor',
       helpValue: 'CURSOR',
     }),
     limit: numberFlag({ description: 'stop after N changes', min: 1, max: 1_000_000_000 })(),
@@ -56,7 +56,7 @@ async function follow(
       const changes = db.watch({ ...range, signal });
       await changes.ready;
       output.note('watching; Ctrl-C stops it');
-      served?.stream?.begin();
+      served?.stream?.begin({ 'dsys-cursor': changes.cursor });
       let left = limit;
       for await (const change of untilInterrupted(changes, signal)) {
         print(change, output);

@@ -13,6 +13,7 @@ import type {
   NodeProcess,
   StorageId,
   Term,
+  Timestamp,
 } from './model/ids.ts';
 import type { Reply, Request, TentativeWrite } from './model/operation.ts';
 import type { MemoryPressure } from './model/status.ts';
@@ -156,6 +157,8 @@ export interface TransactionEnvelope {
   readonly group: GroupId;
   readonly message: TransactionMessage;
   readonly isRelayed: boolean;
+  /** The sender's clock. So a commit is later than all that the other partitions wrote before their votes. */
+  readonly time?: Timestamp;
 }
 
 /** Between the nodes of a PBFT cluster, which send no other messages. */

@@ -34,6 +34,7 @@ import { Rebalancer } from './rebalancing/rebalancing.ts';
 import { Announcements } from './replicas/announcements.ts';
 import { Durability, Outbox, StateSaver } from './replicas/durability.ts';
 import { newStarts, ReplicaFactory } from './replicas/factory.ts';
+import { KnownLeases } from './replicas/known-leases.ts';
 import { PreferredLeaders } from './replicas/leadership.ts';
 import { Detector, Liveness } from './replicas/liveness.ts';
 import { type Replica, Replicas } from './replicas/replica.ts';
@@ -54,7 +55,7 @@ function createParts(node: NodeOptions) {
     members.map((member) => member.node),
   );
   const time = new ClusterTime(clock, () => liveness.peers);
-  const calls = new Calls(outbox, liveness, bounds);
+  const calls = new Calls(outbox, liveness, bounds, clock);
   // A joining node has no control state yet. The initial level is safe, because levels never decrease.
   const supports: Supports = (feature) =>
     hasFeature(replicas.controlRow?.featureLevel ?? node.bootstrap.featureLevel, feature);
@@ -69,6 +70,7 @@ function createParts(node: NodeOptions) {
     ...shared,
     supports,
     lateMembers: new LateMembers(() => calls.now),
+    knownLeases: new KnownLeases(replicas, time),
     saver,
     heaps: new Heaps(liveness),
     holds,
@@ -79,7 +81,7 @@ function createParts(node: NodeOptions) {
     turns: new Turns(calls, reads),
     administration: new Administration(calls, liveness),
     tentativeWrites: new TentativeWrites({ ...shared, holds, supports }),
-    transactions: new TransactionCalls({ ...shared, writes }),
+    transactions: new TransactionCalls({ ...shared, writes, supports }),
     leases: new Leases(calls, reads, replicas, clock),
     watches: new Watches(calls, reads, replicas, bounds),
     expirations: new Expirations(replicas, clock, time, holds),
@@ -305,7 +307,9 @@ export class Node {
       if (!this.#parts.liveness.connected(peer)) replica.raft.onPeerDown(peer);
     }
     const { machine } = replica;
-    if (machine.kind === 'data') this.#parts.tentativeWrites.adopt(replica, machine.journal);
+    if (machine.kind !== 'data') return;
+    this.#parts.clock.raise(machine.partition.hlc);
+    this.#parts.tentativeWrites.adopt(replica, machine.journal);
   }
 
   #deactivate(replica: Replica): void {
@@ -437,6 +441,7 @@ export class Node {
         this.#parts.confirmations.onMessage(from, message);
         return;
       case 'forwarded':
+        this.#parts.clock.raise(message.reply.time);
         this.#forwarding.onReply(message.reply);
         return;
       case 'propose-merge': {

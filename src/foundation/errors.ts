@@ -66,6 +66,7 @@ export const errorCodes = {
   fenced: facts(1, false, 'the lock of the fence was released or lost; nothing was changed'),
   'lock-held': facts(5, true, 'another client holds the lock'),
   'lock-lost': facts(1, false, 'the lock was lost, because its holder was silent for too long'),
+  'lease-lost': facts(1, false, 'the lease was released, or its holder was silent for too long'),
   'transaction-aborted': facts(
     1,
     true,

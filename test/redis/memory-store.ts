@@ -4,6 +4,7 @@
 import { EventEmitter, on } from 'node:events';
 import type { Change, Changes, ReadResult, Transaction } from '../../src/database/client/api.ts';
 import { encodeValue, withJson } from '../../src/database/client/json-values.ts';
+import { withCursor } from '../../src/database/client/scan-pages.ts';
 import { DsysError } from '../../src/foundation/errors.ts';
 import { type Store, timeOfDay } from '../../src/redis/keyspace.ts';
 import { inProtocol, type Reply, type Words } from '../../src/redis/resp.ts';
@@ -50,7 +51,11 @@ export class MemoryStore implements Store {
     return this.onWrite(() => this.#write(key, null), [key]);
   }
 
-  async *scan({ prefix = '', after = '', limit = Number.POSITIVE_INFINITY } = {}) {
+  scan(options = {}) {
+    return withCursor(this.#scan(options), { cursor: '' });
+  }
+
+  async *#scan({ prefix = '', after = '', limit = Number.POSITIVE_INFINITY } = {}) {
     await this.#ask(`scan ${prefix}`);
     const keys = [...this.values.keys()].filter((key) => key.startsWith(prefix) && key > after);
     for (const key of keys.sort().slice(0, limit)) {

@@ -3,19 +3,18 @@
 // (redis/storage/effect-log.ts). Only this file knows that: it hides the internal keys, and moves them
 // together with their head.
 
-import type { Db, Entry, ScanOptions } from '../../database/client/api.ts';
-import type { RangeOptions } from '../../database/client/operations/range-deletes.ts';
+import type { Db, Entries, Entry, ScanOptions } from '../../database/client/api.ts';
 import { type PagedEntry, pagesOf } from '../../database/client/scan-pages.ts';
-import { internalPrefix, isPartOfLog } from '../../database/client/validation/reserved-keys.ts';
+import { isPartOfLog } from '../../database/client/validation/reserved-keys.ts';
 import { argumentError, DsysError } from '../../foundation/errors.ts';
 import { ifPossible } from '../../foundation/if-possible.ts';
 import type { Pages } from '../../foundation/pages.ts';
 import {
-  afterInternalKeys,
   chainOf,
   decodeSegment,
   encodeSegment,
   isInternal,
+  listVisibleRanges,
   logOfKey,
   newName,
   registrationKey,
@@ -48,19 +47,19 @@ export function findRedisType({ value }: Pick<Entry, 'value'>): string | null {
 }
 
 /** Leaves out the internal keys, unless the prefix asks for them. */
-export function scanUserEntries(db: Pick<Db, 'scan'>, options: ScanOptions): AsyncIterable<Entry> {
+export function scanUserEntries(db: Pick<Db, 'scan'>, options: ScanOptions): Entries {
   return scanVisible(db, options);
 }
 
 /** The ranges that have the keys of `scanUserEntries`. */
-export function listUserRanges(
-  prefix: string,
-): Pick<RangeOptions, 'prefix' | 'after' | 'before'>[] {
-  if (!internalPrefix.startsWith(prefix)) return [{ prefix }];
-  return [
-    { prefix, before: internalPrefix },
-    { prefix, after: afterInternalKeys },
-  ];
+export const listUserRanges = listVisibleRanges;
+
+export async function countUserEntries(
+  db: Pick<Db, 'count'>,
+  options: ScanOptions,
+): Promise<number> {
+  const counts = await Promise.all(listUserRanges(options).map((range) => db.count(range)));
+  return counts.reduce((sum, count) => sum + count);
 }
 
 /** Throws for a part of a large collection, whose other parts would be useless without it. */

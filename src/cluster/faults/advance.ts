@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs';
 import { majority } from '../../core/model/configuration.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
-import { leaseCheckMs } from '../../database/client/operations/leased-locks.ts';
+import { leaseCheckMs } from '../../database/client/operations/renewed-lease.ts';
 import { CallRecord, recordTo } from '../../database/client/recording-client.ts';
 import { syncAll } from '../../foundation/atomic-files.ts';
 import { clockFile, noticeMs, readJump, writeJump } from '../../foundation/home/clock-file.ts';

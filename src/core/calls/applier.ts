@@ -59,11 +59,12 @@ export class Applier {
   }
 
   #install(replica: Replica, snapshot: Snapshot): void {
-    const { calls, durability, outbox, tentativeWrites, onRow } = this.#options;
+    const { calls, clock, durability, outbox, tentativeWrites, onRow } = this.#options;
     replica.install(snapshot, durability.openNumber);
+    const { machine } = replica;
+    if (machine.kind === 'data') clock.raise(machine.partition.hlc);
     calls.onSnapshotInstalled(replica);
     tentativeWrites.settle(replica);
-    const { machine } = replica;
     if (machine.kind === 'control') onRow(machine.control.row, replica.appliedIndex);
     const { index, term } = snapshot.point;
     outbox.event('snapshot-installed', replica.group, { index, term });
@@ -93,11 +94,12 @@ export class Applier {
     for (const entry of entries) {
       const outcome = applyToPartition(partition, entry);
       replica.advance(entry);
+      // The response to this entry has the clock, which must not be behind the entry's timestamp.
+      clock.raise(partition.hlc);
       merged ||= outcome?.kind === 'merged';
       calls.wake(replica, 'entry', { entry, outcome }, entry.index);
       if (outcome !== null) transactions.onApplied(replica, outcome);
     }
-    clock.raise(partition.hlc);
     if (merged) tentativeWrites.settle(replica);
     turns.onApplied(replica, entries);
     this.#onApplied(replica, entries);

@@ -7,12 +7,20 @@
 //
 // A write, for example, waits for room in the log, for its entry, and with consistency `all` for the copies.
 
+import type { HybridClock } from '../clocks/hlc.ts';
 import type { ControlResult } from '../control/command-outcome.ts';
 import type { ApplyResult } from '../data/partition.ts';
 import type { Decided } from '../data/transactions.ts';
 import type { Command } from '../model/command.ts';
 import type { Entry } from '../model/configuration.ts';
-import { type ConnectionId, type LogIndex, type NodeId, type Tick, tick } from '../model/ids.ts';
+import {
+  type ConnectionId,
+  type GroupId,
+  type LogIndex,
+  type NodeId,
+  type Tick,
+  tick,
+} from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
 import { isOf, type Refusal, type Request, type Result } from '../model/operation.ts';
 import { nowhere, type Reach, type RefusalFacts, refuse } from '../model/refusal.ts';
@@ -60,6 +68,8 @@ interface News {
   readonly turn: undefined;
   /** The transaction `id` is decided. */
   readonly decision: Decided;
+  /** Another partition has carried out the transaction `id`, at this index if it is known. */
+  readonly resolution: { readonly group: GroupId; readonly index?: LogIndex };
   /** A client has changed a key that is watched. */
   readonly change: undefined;
   /** A client has released a lock, or taken it. */
@@ -168,6 +178,7 @@ const endings: { readonly [Each in Event]: Ending } = {
       message: 'the transaction was not decided in time',
     },
   },
+  resolution: {},
   change: {},
   holder: {
     notLeading: { reason: 'not-leader', message: 'this node no longer leads the control group' },
@@ -233,6 +244,7 @@ interface Waiting {
 export class Calls {
   readonly #outbox: Outbox;
   readonly #liveness: Liveness;
+  readonly #clock: HybridClock;
   readonly #bounds: Pick<Bounds, 'pendingRequestsMax'>;
   readonly #byDeadline = new Map<number, Set<Call>>();
   /** A lower bound for the deadlines of all calls. */
@@ -245,7 +257,13 @@ export class Calls {
   readonly #waiting = new Map<Replica | null, Map<string | number, Set<Waiting>>>();
   #patient = 0;
 
-  constructor(outbox: Outbox, liveness: Liveness, bounds: Pick<Bounds, 'pendingRequestsMax'>) {
+  constructor(
+    outbox: Outbox,
+    liveness: Liveness,
+    bounds: Pick<Bounds, 'pendingRequestsMax'>,
+    clock: HybridClock,
+  ) {
+    this.#clock = clock;
     this.#outbox = outbox;
     this.#liveness = liveness;
     this.#bounds = bounds;
@@ -270,6 +288,7 @@ export class Calls {
   }
 
   start(caller: Caller, request: Request): Call {
+    this.#clock.raise(request.seen);
     const ticks = Math.max(1, Math.ceil(request.timeoutMs / limits.tickMs));
     const call = new Call(request, caller, tick(this.#now + ticks));
     this.#schedule(call);
@@ -284,7 +303,11 @@ export class Calls {
     call.answered = true;
     this.#unschedule(call);
     this.#open -= 1;
-    const reply = { id: call.request.id, result: withUnresolvedAttempts(call, result) };
+    const reply = {
+      id: call.request.id,
+      result: withUnresolvedAttempts(call, result),
+      time: this.#clock.last,
+    };
     if (call.caller.kind === 'client') this.#outbox.reply(call.caller.connection, reply);
     else this.#outbox.send(call.caller.node, { kind: 'forwarded', reply });
     if (call.isPatient) this.#patient -= 1;
@@ -402,7 +425,7 @@ export class Calls {
       // in the write queue. Its wait may never end, and would otherwise block the writes of other groups.
       if (notLeading === undefined) end(each);
       else this.refuse(each.call, replica, notLeading);
-      if (raftEvents.has(each.wait.for)) this.#shorten(each.call);
+      if (raftEvents.has(each.wait.for)) this.shorten(each.call);
     }
   }
 
@@ -520,8 +543,8 @@ export class Calls {
    * A former leader usually learns the outcome of its calls right after the election. If it is cut off or
    * its disk has stalled, it never does, and the clients have to ask the new leader.
    */
-  #shorten(call: Call): void {
-    const deadline = tick(this.#now + limits.electionTicksMin);
+  shorten(call: Call, ticks: number = limits.electionTicksMin): void {
+    const deadline = tick(this.#now + ticks);
     if (call.answered || call.deadline <= deadline) return;
     this.#unschedule(call);
     call.deadline = deadline;

@@ -4,16 +4,18 @@ import type { Partition } from '../data/partition.ts';
 import type { KeyRow } from '../model/applied-state.ts';
 import type { CommitCommand, PrepareCommand } from '../model/command.ts';
 import type { Entry } from '../model/configuration.ts';
-import { type GroupId, type LogIndex, type NodeId, type Tick, tick } from '../model/ids.ts';
+import {
+  type GroupId,
+  type LogIndex,
+  logIndex,
+  type NodeId,
+  type Tick,
+  tick,
+} from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
-import type {
-  GroupPage,
-  Others,
-  ReadOperation,
-  Result,
-  WatchOperation,
-} from '../model/operation.ts';
+import type { GroupPage, ReadOperation, Result, WatchOperation } from '../model/operation.ts';
 import { nowhere, refuse } from '../model/refusal.ts';
+import type { ScanOperation } from '../model/scan-operation.ts';
 import { type Fence, wireBytes } from '../model/transaction.ts';
 import type { RaftOutput } from '../raft/contract.ts';
 import { type Liveness, nameOf, reachOf } from '../replicas/liveness.ts';
@@ -48,8 +50,6 @@ export function readResult(item: KeyRow | null, partition: Partition, via: NodeI
   if (item === null) return { kind: 'read', value: null, version: null, via };
   return { kind: 'read', ...partition.stored(item), via };
 }
-
-type ScanOperation = Extract<ReadOperation, { readonly kind: 'scan' }>;
 
 export function scanResult(operation: ScanOperation, partition: Partition): Result {
   const { pin } = operation;
@@ -179,8 +179,11 @@ export class Reads {
   #read({ replica, partition, operation }: ReadRequest, round: Round | undefined): Result {
     if (operation.kind === 'scan') {
       const own = scanResult(operation, partition);
-      if (round === undefined || own.kind !== 'scanned') return own;
-      return { ...own, ...this.#scanOthers(operation, round, wireBytes(own.entries)) };
+      if (operation.pin !== undefined || own.kind !== 'scanned') return own;
+      const indexes = [partition.earlierIndexOf(operation) ?? replica.appliedIndex];
+      if (round === undefined) return { ...own, indexes };
+      const others = this.#scanOthers(operation, round, wireBytes(own.entries));
+      return { ...own, ...others, indexes: indexes.concat(others.indexes) };
     }
     if (operation.kind === 'pin') {
       const index = partition.pin(operation, replica.appliedIndex);
@@ -195,18 +198,22 @@ export class Reads {
   }
 
   /** A partition whose page does not fit into the response is left to a request of its own. */
-  #scanOthers(operation: ScanOperation, round: Round, ownBytes: number): Others<GroupPage> {
+  #scanOthers(operation: ScanOperation, round: Round, ownBytes: number) {
+    const { asOf, packs, ...range } = operation;
     const others: GroupPage[] = [];
     const unserved: GroupId[] = [];
+    const indexes: LogIndex[] = [];
     let bytes = ownBytes;
     for (const group of operation.others ?? []) {
       const found = bytes > this.#bytesMax ? null : round.find(group, operation.prefix);
-      const page = found?.partition.scan({ ...operation, packs: false });
+      const page = found?.partition.scan(range);
       bytes += wireBytes(page?.entries ?? []);
-      if (page === undefined || bytes > this.#bytesMax) unserved.push(group);
-      else if (page.entries.length > 0) others.push({ group, ...page });
+      const isServed = found && page && bytes <= this.#bytesMax;
+      indexes.push(isServed ? found.index : logIndex(0));
+      if (!isServed) unserved.push(group);
+      else if (page.entries.length > 0 || page.count) others.push({ group, ...page });
     }
-    return { others, unserved };
+    return { others, unserved, indexes };
   }
 
   #refuse({ call, replica }: Question, reason: 'not-leader' | 'overloaded'): void {

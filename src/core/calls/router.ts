@@ -9,11 +9,12 @@
 import { assert } from '../model/assert.ts';
 import type { Supports } from '../model/control-row.ts';
 import { controlGroup, type GroupId, groupId } from '../model/ids.ts';
+import { precedes } from '../model/key-intervals.ts';
 import type { RangeDelete } from '../model/key-range.ts';
 import { type Bounds, limits, utf8Length } from '../model/limits.ts';
+import type { LockOperation } from '../model/lock-operation.ts';
 import {
   isOf,
-  type LockOperation,
   type NodeQuery,
   type Operation,
   type ReadOperation,
@@ -23,9 +24,11 @@ import {
   type WatchOperation,
   type WriteOperation,
 } from '../model/operation.ts';
+import { leasesOf, needsKeyspace } from '../model/request-needs.ts';
 import { type GroupPart, partBytes } from '../model/transaction.ts';
 import type { Hash } from '../placement/ring.ts';
 import type { Durability } from '../replicas/durability.ts';
+import type { KnownLeases } from '../replicas/known-leases.ts';
 import { hasQuorum, type Liveness, nameOfGroup } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
 import type { Administration, Leases } from './administration.ts';
@@ -58,6 +61,7 @@ interface RouterOptions {
   readonly administration: Administration;
   readonly transactions: TransactionCalls;
   readonly leases: Leases;
+  readonly knownLeases: KnownLeases;
   readonly watches: Watches;
   readonly durability: Pick<Durability, 'isSlow'>;
   readonly bounds: Pick<Bounds, 'pendingRequestsMax'>;
@@ -85,11 +89,12 @@ export class Router {
   }
 
   #routeToGroup(call: Call, operation: GroupOperation): void {
-    const { calls, replicas, liveness, heaps } = this.#options;
+    const { calls, replicas, liveness, heaps, knownLeases } = this.#options;
     const refused =
       this.#validate(call.request, operation) ??
       this.#missingFeature(operation) ??
       this.#overload() ??
+      knownLeases.refusalOf(leasesOf(operation)) ??
       heaps.refusalOf(operation);
     if (refused !== null) {
       calls.refuse(call, null, refused);
@@ -242,8 +247,8 @@ export class Router {
 
   /** Checked before forwarding too, because an older node drops a frame with an unknown operation. */
   #missingFeature(operation: GroupOperation) {
-    if (!isOf(operation, 'range') || this.#options.supports('rangeDeletes')) return null;
-    const message = 'some nodes are too old to delete a range';
+    if (this.#options.supports('keyspace') || !needsKeyspace(operation)) return null;
+    const message = 'some nodes are too old for this request';
     return { reason: 'feature-missing', message } as const;
   }
 
@@ -309,9 +314,10 @@ function validateKeys(
   partitioning: Partitioning,
 ): string | null {
   if (isOf(operation, 'write') && session === null) return 'a write needs a session';
-  const ttlMs = operation.kind === 'put' ? operation.ttlMs : undefined;
-  if (consistency === 'one' && (fence !== undefined || ttlMs !== undefined)) {
-    return 'a fence or a TTL needs consistency quorum or all';
+  const ttlMs = 'ttlMs' in operation ? operation.ttlMs : undefined;
+  const expires = ttlMs !== undefined || (operation.kind === 'put' && needsKeyspace(operation));
+  if (consistency === 'one' && (fence !== undefined || expires)) {
+    return 'a fence, a TTL or a lease needs consistency quorum or all';
   }
   if (ttlMs !== undefined && ttlMs > limits.ttlMsMax) return 'the TTL is over a year';
   if ('group' in operation) {
@@ -335,7 +341,9 @@ function validateRange(
 ): string | null {
   if (session === null) return 'a write needs a session';
   if (consistency === 'one') return 'deleting a range needs consistency quorum or all';
-  return from < prefix ? 'the range begins before its prefix' : validateGroup(group, partitioning);
+  return precedes(from, prefix)
+    ? 'the range begins before its prefix'
+    : validateGroup(group, partitioning);
 }
 
 function validateGroup(group: GroupId, { partitions }: Partitioning): string | null {
@@ -385,5 +393,5 @@ function validateLock(operation: LockOperation): string | null {
   const { leaseMsMin: least, leaseMsMax: most } = limits;
   const { ttlMs } = operation;
   if (ttlMs >= least && ttlMs <= most) return null;
-  return `a lock must have a ttl of ${least} to ${most} ms, not ${ttlMs}`;
+  return `a lease must have a ttl of ${least} to ${most} ms, not ${ttlMs}`;
 }

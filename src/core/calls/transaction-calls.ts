@@ -8,11 +8,18 @@ import type { Decided } from '../data/transactions.ts';
 import type { TransactionEnvelope } from '../messages.ts';
 import { assertNever } from '../model/assert.ts';
 import type { TransactionCommand } from '../model/command.ts';
-import type { GroupId, NodeId } from '../model/ids.ts';
+import type { Supports } from '../model/control-row.ts';
+import type { GroupId, LogIndex, NodeId } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { SessionRef } from '../model/operation.ts';
 import type { OpenTransaction } from '../model/status.ts';
-import { because, type GroupPart, partBytes, transactionName } from '../model/transaction.ts';
+import {
+  because,
+  type GroupPart,
+  partBytes,
+  type TransactionOutcome,
+  transactionName,
+} from '../model/transaction.ts';
 import { desiredRow } from '../placement/partition-table.ts';
 import type { Outbox } from '../replicas/durability.ts';
 import { type Liveness, reachesMajority } from '../replicas/liveness.ts';
@@ -37,6 +44,7 @@ interface TransactionCallsOptions {
   readonly calls: Calls;
   readonly writes: Writes;
   readonly liveness: Liveness;
+  readonly supports: Supports;
 }
 
 /** A partition that this node leads. */
@@ -49,6 +57,8 @@ interface Led {
 
 /** Forgetting the counts only makes a message try its first route again. */
 const sendCountsMax = 16_384;
+/** How long the response to a committed transaction waits for the versions of its writes. */
+const versionsTicksMax = 200;
 
 export class TransactionCalls {
   readonly #options: TransactionCallsOptions;
@@ -101,7 +111,7 @@ export class TransactionCalls {
       for: 'decision',
       replica,
       id: transactionName(session),
-      next: (decided) => this.#answer(call, replica, decided),
+      next: (decided) => this.#answer(call, replica, decided, parts),
     });
     led.coordinator.begin(session, parts);
   }
@@ -110,7 +120,8 @@ export class TransactionCalls {
    * Handles a transaction message if this node leads the partition. Otherwise it relays the message toward
    * the leader, unless the message was already relayed once.
    */
-  onMail({ group, message, isRelayed }: TransactionEnvelope): void {
+  onMail({ group, message, isRelayed, time }: TransactionEnvelope): void {
+    this.#options.clock.raise(time);
     const replica = this.#options.replicas.get(group);
     const led = replica === undefined ? null : this.#ledOf(replica);
     if (led !== null) this.#onMessage(led, message);
@@ -127,9 +138,10 @@ export class TransactionCalls {
         return;
       }
       case 'resolved': {
-        const { txn, anchor } = result;
+        const { txn, anchor, index } = result;
+        const resolved = { kind: 'resolved', txn, group: replica.group } as const;
         if (replica.raft.isLeader)
-          this.#send(anchor, { kind: 'resolved', txn, group: replica.group });
+          this.#send(anchor, index === null ? resolved : { ...resolved, index });
         return;
       }
       case 'decided': {
@@ -169,7 +181,8 @@ export class TransactionCalls {
     this.#options.calls.wake(replica, 'decision', { ...decided, values }, name);
   }
 
-  #answer(call: Call, replica: Replica, decided: Decided): void {
+  /** `parts` are left out if the partitions may have reported their writes already. */
+  #answer(call: Call, replica: Replica, decided: Decided, parts: readonly GroupPart[] = []): void {
     const { calls } = this.#options;
     const horizon = decided.outcome === 'gone' ? decided.horizon : decided.why?.issueAfter;
     if (decided.outcome === 'gone' || (horizon !== null && horizon !== undefined)) {
@@ -181,7 +194,26 @@ export class TransactionCalls {
     }
     const { outcome, why, values } = decided;
     const txn = transactionName(decided.txn);
-    calls.answer(call, { kind: 'transacted', txn, outcome, why, values });
+    const result = { kind: 'transacted', txn, outcome, why, values } as const;
+    const { operation } = call.request;
+    if (decided.outcome !== 'committed' || !('awaitsVersions' in operation)) {
+      calls.answer(call, result);
+      return;
+    }
+    const written = [{ group: replica.group, index: decided.index }];
+    const answer = () => calls.answer(call, { ...result, written });
+    const writers = parts.slice(1).filter(({ part }) => part.writes.length > 0);
+    const left = new Set(writers.map(({ group }) => group));
+    const next = (resolved?: { readonly group: GroupId; readonly index?: LogIndex }): void => {
+      const { group, index } = resolved ?? {};
+      if (group !== undefined && left.delete(group) && index !== undefined)
+        written.push({ group, index });
+      if (left.size === 0) answer();
+      else calls.wait(call, { for: 'resolution', replica, id: txn, next, atDeadline: answer });
+    };
+    next();
+    // The client must learn of the commit in time, even if a partition has lost its leader meanwhile.
+    calls.shorten(call, Math.min(versionsTicksMax, Math.ceil((call.deadline - calls.now) / 2)));
   }
 
   #onMessage(led: Led, message: TransactionMessage): void {
@@ -203,23 +235,23 @@ export class TransactionCalls {
         coordinator.onVoted(message);
         return;
       case 'resolve': {
-        const { anchor, outcome } = message;
+        const { outcome } = message;
         // Ignore the abort of a transaction that is not prepared here: there is nothing to undo, and no
         // response is expected.
         const isKnown = partition.transactions.isPrepared(transactionName(txn));
         if (outcome === 'aborted' && !isKnown) return;
-        this.#proposeOnce(led, { kind: 'resolve', txn, anchor, outcome, hlc: clock.now() });
+        this.#proposeOnce(led, { ...message, hlc: clock.now() });
         return;
       }
       case 'resolved':
         coordinator.onResolved(txn, message.group);
+        this.#options.calls.wake(replica, 'resolution', message, transactionName(txn));
         return;
       case 'ask': {
         const known = partition.transactions.decisionOn(txn);
         if (known !== null) {
           const outcome = known.outcome === 'committed' ? 'committed' : 'aborted';
-          const anchor = replica.group;
-          this.#send(message.group, { kind: 'resolve', txn, anchor, outcome });
+          this.#sendOutcome(led, message.group, txn, outcome);
         } else if (!coordinator.isOpen(txn)) {
           const why = because('timeout');
           this.#proposeOnce(led, { kind: 'abort', txn, why, hlc: clock.now() });
@@ -229,6 +261,12 @@ export class TransactionCalls {
       default:
         assertNever(message);
     }
+  }
+
+  #sendOutcome(from: Led, to: GroupId, txn: SessionRef, outcome: TransactionOutcome): void {
+    const { committedAt } = from.partition.transactions.decided.get(transactionName(txn)) ?? {};
+    const anchor = from.replica.group;
+    this.#send(to, { kind: 'resolve', txn, anchor, outcome, ...(committedAt && { committedAt }) });
   }
 
   #times(): { readonly wallMs: number; readonly hlc: SessionRef['issuedAt'] } {
@@ -255,10 +293,16 @@ export class TransactionCalls {
     const { partition } = machine;
     const coordinator = new Coordinator({
       prepare: (group, txn, part) => this.#send(group, { kind: 'prepare', txn, anchor, part }),
-      resolve: (group, txn, outcome) =>
-        this.#send(group, { kind: 'resolve', txn, anchor, outcome }),
+      resolve: (group, txn, outcome) => this.#sendOutcome(led, group, txn, outcome),
       commit: (txn, part, others) =>
-        this.#proposeOnce(led, { kind: 'commit', txn, part, others, ...this.#times() }),
+        this.#proposeOnce(led, {
+          kind: 'commit',
+          txn,
+          part,
+          others,
+          ...this.#times(),
+          ...(this.#options.supports('keyspace') && { sharesTime: true }),
+        }),
       abort: (txn, why) =>
         this.#proposeOnce(led, { kind: 'abort', txn, why, hlc: this.#options.clock.now() }),
       forget: (txns) => this.#propose(replica, { kind: 'forget', txns }),
@@ -281,7 +325,7 @@ export class TransactionCalls {
   }
 
   #send(group: GroupId, message: TransactionMessage, isRelayed = false): void {
-    const { replicas, outbox } = this.#options;
+    const { replicas, outbox, clock } = this.#options;
     const replica = replicas.get(group);
     const led = replica?.hasLeftGroup === false ? this.#ledOf(replica) : null;
     if (led !== null) {
@@ -292,7 +336,11 @@ export class TransactionCalls {
     const to = receivers[this.#countSend(group, message) % receivers.length];
     if (to === undefined) return;
     const isLarge = message.kind === 'prepare' && partBytes(message.part) > limits.bulkBytesMin;
-    outbox.send(to, { kind: 'transaction', group, message, isRelayed }, isLarge ? 'bulk' : 'raft');
+    outbox.send(
+      to,
+      { kind: 'transaction', group, message, isRelayed, time: clock.last },
+      isLarge ? 'bulk' : 'raft',
+    );
   }
 
   /**

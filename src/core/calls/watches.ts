@@ -94,13 +94,13 @@ export class Watches {
 
   /**
    * An acknowledged write may not be applied here yet, such as this partition's share of a transaction. A new
-   * watch must not deliver it, so it begins like a read.
+   * watch must not deliver it, and a round of an ordered watch must not miss it, so both are like a read.
    */
   #begin({ call, replica, partition, operation }: WatchRequest): void {
     const round = this.#reads.share(call, replica, operation);
     const answer = (): Result => ({
       kind: 'changes',
-      upTo: replica.appliedIndex,
+      upTo: targetOf({ partition, index: replica.appliedIndex }, operation, operation.known?.[0]),
       changes: [],
       ...(round && presentIndexes(round, operation)),
     });
@@ -199,12 +199,24 @@ export class Watches {
 function presentIndexes(round: Round, operation: WatchOperation): Others<GroupChangeList> {
   const others: GroupChangeList[] = [];
   const unserved: GroupId[] = [];
-  for (const group of operation.others ?? []) {
+  for (const [at, group] of operation.others?.entries() ?? []) {
     const found = round.find(group, operation.text);
-    if (found === null) unserved.push(group);
-    else others.push({ group, upTo: found.index, changes: [] });
+    const known = operation.known?.[at + 1];
+    const upTo = found && targetOf(found, operation, known);
+    if (upTo === null) unserved.push(group);
+    else if (upTo !== known) others.push({ group, upTo, changes: [] });
   }
   return { others, unserved };
+}
+
+/** How far a client that knows the changes up to `known` must get to have all that are applied at `index`. */
+function targetOf(
+  { partition: { changes }, index }: { readonly partition: Partition; readonly index: LogIndex },
+  operation: WatchOperation,
+  known: LogIndex | undefined,
+): LogIndex {
+  if (known === undefined || known < changes.floor) return index;
+  return known >= index ? known : changes.findLast(operation, known);
 }
 
 /**

@@ -151,7 +151,7 @@ export class Writes {
   #propose(request: WriteRequest, size: number): void {
     const { call, replica, operation, session } = request;
     const { fence = null } = call.request;
-    const isPlain = fence === null && (operation.kind !== 'put' || operation.ttlMs === undefined);
+    const isPlain = fence === null && !('ttlMs' in operation);
     const options = isPlain ? {} : { options: { fence, wallMs: this.#time.latestMs } };
     // Advance this node's clock past the client's timestamp, so that the write gets a later one. `update`
     // ignores a timestamp that is too far ahead.

@@ -51,8 +51,11 @@ export class HybridClock {
     return accepted;
   }
 
-  /** Raises the clock without a check. Used for timestamps in the log, which every replica must accept. */
-  raise(to: Timestamp): void {
+  /**
+   * Raises the clock without a check. Used for timestamps in the log, which every replica must accept, and
+   * for those of other nodes that a write must follow.
+   */
+  raise(to = zeroTimestamp): void {
     this.#last = laterOf(this.#last, to);
   }
 }

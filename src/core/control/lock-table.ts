@@ -1,4 +1,4 @@
-// Locks, and the leases of the clients that hold or await them. A lease is used for one lock: releasing
+// Locks, and the leases of the clients that hold them, await them, or hold keys. A lease is used for at most one lock: releasing
 // the lock ends the lease, so that a late copy of an earlier request finds none.
 //
 //   lease-begin ─► lease ─► lock-ask ─► holder, or queue ─► lease-end ─► the next in the queue
@@ -19,7 +19,7 @@ import type {
 } from '../model/command.ts';
 import type { LogIndex } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
-import type { LockHolder, LockStatus } from '../model/operation.ts';
+import type { LockHolder, LockStatus } from '../model/lock-operation.ts';
 import type { ControlRefusal, ControlResult } from './command-outcome.ts';
 
 interface Moment {
@@ -73,7 +73,10 @@ export class LockTable {
 
   #beginLease({ ttlMs, client }: LeaseBeginCommand, id: LogIndex): ControlResult {
     if (this.leases.count >= limits.leasesMax) {
-      return refused('overloaded', `there are already ${limits.leasesMax} clients with locks`);
+      return refused(
+        'overloaded',
+        `there are already ${limits.leasesMax} leases, including those of locks`,
+      );
     }
     this.leases.set({ kind: 'lease', id, ttlMs, client });
     return { kind: 'done' };

@@ -1,4 +1,4 @@
-// Keeps the latest changes of a partition in memory, for watchers. Every change after the log index `floor`
+// Keeps the latest changes of a partition in memory, for watchers and scans. Every change after the log index `floor`
 // is present. Each partition keeps an older and a newer list of changes. All partitions of a node share one
 // memory limit, and whenever new changes have filled half of it, every partition drops its older list.
 
@@ -6,9 +6,16 @@ import type { StateRow } from '../model/applied-state.ts';
 import { firstWhere } from '../model/binary-search.ts';
 import { type LogIndex, logIndex } from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
-import type { Change } from '../model/operation.ts';
+import type { Change, Stored } from '../model/operation.ts';
+import { siblingBytes } from '../model/transaction.ts';
+import type { Overlay } from './scan-page.ts';
 
 export type ChangeBounds = Pick<Bounds, 'changeBytesMax'>;
+
+/** A change with what it has replaced, so that a scan can read an earlier state. */
+export interface KeptChange extends Change {
+  readonly before: Stored | null;
+}
 
 export interface ChangeFilter {
   readonly what: 'key' | 'prefix';
@@ -26,8 +33,8 @@ export interface ChangeRange extends ChangeFilter {
 export class Changes {
   readonly #memory: ChangeMemory;
   /** Two generations of changes, both in log order. */
-  #older: Change[] = [];
-  #newer: Change[] = [];
+  #older: KeptChange[] = [];
+  #newer: KeptChange[] = [];
   #floor = logIndex(0);
 
   constructor(memory: ChangeMemory) {
@@ -42,7 +49,7 @@ export class Changes {
     return this.#older.length === 0 && this.#newer.length === 0;
   }
 
-  add(change: Change): void {
+  add(change: KeptChange): void {
     this.#newer.push(change);
     this.#memory.onAdded(this, sizeOf(change));
   }
@@ -72,8 +79,23 @@ export class Changes {
     return { upTo, changes };
   }
 
+  /** The index of the last change that matches, or `after` if there is no later one. See `ChangeRange`. */
+  findLast(filter: ChangeFilter, after: LogIndex): LogIndex {
+    let last = after;
+    for (const change of this.#after(after))
+      if (matches(change, filter)) last = change.version.index;
+    return last;
+  }
+
+  /** What the keys that have changed since `index` held then. `index` must not be before `floor`. */
+  undo(index: LogIndex): Overlay {
+    const rows = new Map<string, Stored | null>();
+    for (const { key, before } of this.#after(index)) if (!rows.has(key)) rows.set(key, before);
+    return { keys: [...rows.keys()], read: (key) => rows.get(key) ?? null };
+  }
+
   /** All changes after `index`, which must not be before `floor`. */
-  after(index: LogIndex): readonly Change[] {
+  after(index: LogIndex): readonly KeptChange[] {
     return [...this.#after(index)];
   }
 
@@ -83,9 +105,9 @@ export class Changes {
     this.#newer = [];
   }
 
-  *#after(index: LogIndex): Generator<Change> {
+  *#after(index: LogIndex): Generator<KeptChange> {
     for (const list of [this.#older, this.#newer]) {
-      for (let at = firstAfter(list, index); at < list.length; at++) yield list[at] as Change;
+      for (let at = firstAfter(list, index); at < list.length; at++) yield list[at] as KeptChange;
     }
   }
 }
@@ -134,6 +156,11 @@ function matches({ key }: Change, { what, text }: ChangeFilter): boolean {
 /** The estimated size of a change's objects and version vector. */
 const overheadBytes = 256;
 
-function sizeOf({ key, value }: Change): number {
-  return overheadBytes + key.length + (value?.length ?? 0);
+/** The replaced value is often that of an earlier change, so only the larger of the two counts. */
+function sizeOf({ key, value, before }: KeptChange): number {
+  const replaced =
+    before === null
+      ? 0
+      : (before.value?.length ?? 0) + (before.siblings ? siblingBytes([before]) : 0);
+  return overheadBytes + key.length + Math.max(value?.length ?? 0, replaced);
 }

@@ -67,6 +67,7 @@ class RowHash {
         this.#transaction(row.txn);
         this.#number(row.index);
         for (const group of row.others) this.#number(group);
+        if (row.committedAt !== undefined) this.#timestamp(row.committedAt);
         break;
       case 'mark':
         this.#text(row.name);
@@ -76,6 +77,7 @@ class RowHash {
         this.#text(row.key);
         this.#number(row.version);
         this.#number(row.at);
+        if (row.lease !== undefined) this.#number(row.lease);
         break;
     }
   }
@@ -91,11 +93,12 @@ class RowHash {
       this.#text(key);
       this.#number(version ?? -1);
     }
-    for (const { key, value, ttlMs, expiresAt } of writes) {
+    for (const { key, value, ttlMs, expiresAt, lease } of writes) {
       this.#text(key);
       this.#bytes(value);
       this.#number(ttlMs ?? -1);
       if (expiresAt !== undefined) this.#number(expiresAt);
+      if (lease !== undefined) this.#number(lease);
     }
     for (const { name, token } of fences) {
       this.#text(name);

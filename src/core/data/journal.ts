@@ -22,10 +22,11 @@ import {
 } from '../model/ids.ts';
 import { utf8Length } from '../model/limits.ts';
 import type { TentativeWrite } from '../model/operation.ts';
+import type { ScanRange } from '../model/scan-operation.ts';
 import { ownBytes } from './hash.ts';
 import { decideMerge } from './merges.ts';
 import type { Partition } from './partition.ts';
-import type { ScanPage, ScanRange } from './scan-page.ts';
+import type { ScanPage } from './scan-page.ts';
 
 export interface JournalOptions {
   /** The origin of this node's new writes, which is different for each incarnation. */

@@ -1,6 +1,6 @@
 // Keeps the keys of a partition sorted for scans, and searches and merges such lists.
 
-import { firstWhere } from '../model/binary-search.ts';
+import { lowerBound, precedes, sortKeys } from '../model/key-intervals.ts';
 
 export interface LiveKeys {
   isLive(key: string): boolean;
@@ -18,7 +18,7 @@ const notesMin = 1024;
 const removalsMin = 64;
 
 /**
- * The keys that have a value, in UTF-16 code unit order, for scans. Writes only record which keys
+ * The keys that have a value, in order, for scans. Writes only record which keys
  * were added or removed. The order is restored when a scan needs it: one by one for a few keys, by
  * merging sorted lists for many.
  */
@@ -87,7 +87,7 @@ export class KeyOrder {
    * before the first note stay in place, so a scan that loads its rows page by page takes linear time.
    */
   #mergeNotes(): void {
-    const notes = this.#notes.sort();
+    const notes = sortKeys(this.#notes);
     const merged = this.#sorted;
     const old = merged.splice(lowerBound(merged, notes[0] ?? ''));
     let at = 0;
@@ -101,30 +101,24 @@ export class KeyOrder {
   }
 }
 
-/** The position of `key` in `keys`, or where it would be inserted. */
-export function lowerBound(keys: readonly string[], key: string): number {
-  return firstWhere(keys, (each) => each >= key);
-}
-
-/** The union of two sorted lists without duplicates. */
-export function mergeUnique(a: readonly string[], b: readonly string[]): string[] {
+/** The union of two sorted lists without duplicates. With `isReversed`, all three are in descending order. */
+export function mergeUnique(
+  a: readonly string[],
+  b: readonly string[],
+  isReversed = false,
+): string[] {
   const union: string[] = [];
   let i = 0;
   let j = 0;
   while (i < a.length || j < b.length) {
     const fromA = a[i];
     const fromB = b[j];
-    const takeA = fromB === undefined || (fromA !== undefined && fromA <= fromB);
+    const takeA =
+      fromB === undefined || (fromA !== undefined && precedes(fromA, fromB) !== isReversed);
     const key = takeA ? fromA : fromB;
     if (takeA) i++;
     else j++;
     if (key !== undefined && key !== union[union.length - 1]) union.push(key);
   }
   return union;
-}
-
-/** The first `count` keys from `start` on. */
-export function sliceFrom(keys: readonly string[], start: string, count: number): string[] {
-  const first = lowerBound(keys, start);
-  return keys.slice(first, first + count);
 }

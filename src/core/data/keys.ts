@@ -19,12 +19,13 @@ import {
   type Timestamp,
   type Version,
 } from '../model/ids.ts';
-import type { RangeDelete } from '../model/key-range.ts';
+import { type Interval, locate, sliceIn } from '../model/key-intervals.ts';
 import { type Bounds, limits } from '../model/limits.ts';
 import type { Stored, TentativeWrite, WriteOperation } from '../model/operation.ts';
 import { type ChangeMemory, Changes } from './changes.ts';
+import { Expiries, type Expiry, type LeaseView } from './expiries.ts';
 import { ownBytes } from './hash.ts';
-import { KeyOrder, type LiveKeys, mergeUnique, sliceFrom } from './key-order.ts';
+import { KeyOrder, type LiveKeys, mergeUnique } from './key-order.ts';
 import {
   type ConflictBounds,
   Conflicts,
@@ -38,7 +39,7 @@ import {
 } from './merges.ts';
 import { PackedItems } from './packed-items.ts';
 import { type KeyView, Pins } from './pins.ts';
-import { decideWrite, Expiries } from './quorum-writes.ts';
+import { decideWrite } from './quorum-writes.ts';
 import type { ChangedRows, RowsByKind } from './rows.ts';
 import { Tombstones } from './tombstones.ts';
 
@@ -49,6 +50,7 @@ export interface KeysOptions {
   readonly changeMemory: ChangeMemory;
   /** Whether to pack rows, which saves memory with many keys but makes snapshots slower. Default true. */
   readonly packs?: boolean;
+  readonly leases?: LeaseView;
 }
 
 interface Execution {
@@ -56,8 +58,7 @@ interface Execution {
   /** Log time: greater than that of every earlier write. */
   readonly hlc: Timestamp;
   readonly operation: WriteOperation;
-  /** When the value expires. null means never, and undefined keeps the key's current expiry time. */
-  readonly expiresAt: number | null | undefined;
+  readonly expiry: Expiry;
   /** The name of the transaction, if the write belongs to one. */
   readonly txn: string | null;
   readonly keepsUnseen?: boolean | undefined;
@@ -74,7 +75,7 @@ export class Keys implements KeyView {
   readonly conflicts: Conflicts;
   readonly merged: MergedDots;
   readonly tombstones = new Tombstones();
-  readonly expiries = new Expiries();
+  readonly expiries: Expiries;
   readonly changes: Changes;
   readonly pins: Pins = new Pins(this);
   readonly #options: KeysOptions;
@@ -89,6 +90,7 @@ export class Keys implements KeyView {
     this.conflicts = new Conflicts(options.bounds);
     this.merged = new MergedDots(options.bounds.vectorOriginsMax);
     this.changes = new Changes(options.changeMemory);
+    this.expiries = new Expiries(options.leases);
   }
 
   get purgedUpTo(): LogIndex {
@@ -102,8 +104,12 @@ export class Keys implements KeyView {
     return row === undefined ? item : { ...item, siblings: row.versions };
   }
 
-  keysFrom(start: string, count: number): readonly string[] {
-    return this.items.keysFrom(start, count);
+  keysIn(interval: Interval, count: number, isReversed = false): readonly string[] {
+    return this.items.keysIn(interval, count, isReversed);
+  }
+
+  countIn(interval: Interval): number {
+    return this.items.countIn(interval);
   }
 
   read(key: string): Stored | null {
@@ -153,7 +159,7 @@ export class Keys implements KeyView {
 
   delete(key: string, at: Position, hlc: Timestamp): void {
     const operation = { kind: 'delete', key, ifVersion: null, context: null } as const;
-    this.write({ at, hlc, operation, expiresAt: null, txn: null });
+    this.write({ at, hlc, operation, expiry: null, txn: null });
   }
 
   /** Deletes sorted keys that have a value. Their tombstones share a row, unless their vectors differ. */
@@ -165,10 +171,11 @@ export class Keys implements KeyView {
     const shared: string[] = [];
     for (const key of keys) {
       this.pins.beforeChange(key);
-      if (this.items.removeIf(key, canShare)) {
+      const removed = this.items.removeIf(key, canShare);
+      if (removed !== null) {
         shared.push(key);
+        this.changes.add({ key, value: null, version, txn: null, before: this.stored(removed) });
         this.expiries.onWritten(key, at.index, null);
-        this.changes.add({ key, value: null, version, txn: null });
       } else this.delete(key, at, hlc);
     }
     if (shared.length > 0)
@@ -183,7 +190,7 @@ export class Keys implements KeyView {
     const purgedUpTo = this.#purgedUpTo;
     const hasTtl = keepsTtl && current !== null && this.expiries.timeOf(current) !== undefined;
     const decision = decideMerge({ current, write: sanitized, at, resolver, purgedUpTo, hasTtl });
-    this.#store(decision, { at, expiresAt: decision.keepsTtl ? undefined : null, txn: null });
+    this.#store(decision, { at, expiry: decision.keepsTtl ? undefined : null, txn: null });
     return decision.outcome;
   }
 
@@ -198,7 +205,7 @@ export class Keys implements KeyView {
     const version = { ...current.version, index: at.index, term: at.term, hlc: next.hlc };
     const item = { kind: 'item', key, value: next.value, dot: next.dot, version } as const;
     const kept = siblings.length === 0 ? item : { ...item, siblings };
-    this.#store({ item: kept, conflict: null }, { at, expiresAt: null, txn: null });
+    this.#store({ item: kept, conflict: null }, { at, expiry: null, txn: null });
   }
 
   /** Removes the tombstones whose log index is at most `passed`, and returns how many there were. */
@@ -235,12 +242,13 @@ export class Keys implements KeyView {
 
   #store(
     { item, conflict }: Decision,
-    { at, expiresAt, txn }: Pick<Execution, 'at' | 'expiresAt' | 'txn'>,
+    { at, expiry, txn }: Pick<Execution, 'at' | 'expiry' | 'txn'>,
   ): KeyRow | null {
     if (conflict !== null) this.conflicts.add(conflict);
     if (item === null) return null;
     this.pins.beforeChange(item.key);
     const before = this.items.get(item.key);
+    const replaced = before?.value ? this.stored(this.get(item.key, before) ?? before) : null;
     const after = this.#withoutSiblings(this.merged.trimmed(item));
     this.items.put(after);
     this.tombstones.note({ before, after });
@@ -248,25 +256,11 @@ export class Keys implements KeyView {
     // An older index means that a merged write lost its conflict. Then only the version vector has changed,
     // and watchers are not told.
     if (version.index === at.index) {
-      this.expiries.onWritten(key, version.index, expiresAt);
-      this.changes.add({ key, value, version, txn });
+      this.expiries.onWritten(key, version.index, expiry);
+      this.changes.add({ key, value, version, txn, before: replaced });
     }
     return after;
   }
-}
-
-/** The expiry time that a write sets. An increment returns undefined, which keeps the key's current one. */
-export function expiryOf(
-  operation: WriteOperation | RangeDelete,
-  wallMs = 0,
-): number | null | undefined {
-  if (operation.kind === 'increment') return undefined;
-  return timeAfter(operation.kind === 'put' ? (operation.ttlMs ?? 0) : 0, wallMs);
-}
-
-/** The expiry time for a TTL, or null for a TTL of 0, which means that the value never expires. */
-export function timeAfter(ttlMs: number, wallMs: number): number | null {
-  return ttlMs === 0 ? null : Math.min(wallMs + ttlMs, Number.MAX_SAFE_INTEGER);
 }
 
 /** The estimated size of a row that is not loaded. */
@@ -346,25 +340,29 @@ export class Items implements LiveKeys {
     this.#changed.add(row.key);
   }
 
-  /** Returns true if the row was removed. One that is still on disk is then never added here. */
-  removeIf(key: string, isDue: (row: ItemRow) => boolean): boolean {
+  /** Returns the row if it was removed. One that is still on disk is then never added here. */
+  removeIf(key: string, isDue: (row: ItemRow) => boolean): ItemRow | null {
     const loaded = this.#rows.get(key);
     const row = loaded ?? this.#stored?.take(key) ?? null;
     if (row === null || !isDue(row)) {
       if (row !== null && loaded === undefined) this.#add(row);
-      return false;
+      return null;
     }
     if (loaded !== undefined) this.#replace(key, loaded, null);
     this.#changed.add(key);
-    return true;
+    return row;
   }
 
-  /** Normally loads no rows, because loading all of them for one page would stall a node with many keys. */
-  keysFrom(start: string, count: number): readonly string[] {
-    const stored = this.#stored?.keysFrom(start, count);
-    if (stored === null) this.#takeRest();
-    const loaded = sliceFrom(this.order.keys(), start, count);
-    return stored?.length ? mergeUnique(loaded, stored).slice(0, count) : loaded;
+  /** Loads no rows, because loading all of them for one page would stall a node with many keys. */
+  keysIn(interval: Interval, count: number, isReversed: boolean): readonly string[] {
+    const stored = this.#stored?.keysIn(interval, count, isReversed);
+    const loaded = sliceIn(this.order.keys(), interval, count, isReversed);
+    return stored?.length ? mergeUnique(loaded, stored, isReversed).slice(0, count) : loaded;
+  }
+
+  countIn(interval: Interval): number {
+    const [start, end] = locate(this.order.keys(), interval);
+    return end - start + (this.#stored?.keysIn(interval, Number.POSITIVE_INFINITY).length ?? 0);
   }
 
   rows(): Iterable<ItemRow> {

@@ -43,11 +43,14 @@ import {
 } from '../model/ids.ts';
 import type { DeletedRange, RangeDelete } from '../model/key-range.ts';
 import { type Bounds, limits } from '../model/limits.ts';
-import type { PinOperation, PinRef, Stored } from '../model/operation.ts';
+import type { PinOperation, Stored, WriteOperation } from '../model/operation.ts';
 import { listedMax } from '../model/replica-view.ts';
+import type { PinRef, ScanRange } from '../model/scan-operation.ts';
 import { ChangeMemory, type Changes } from './changes.ts';
+import type { Expiries } from './expiries.ts';
+import { type Expiry, expiryAfter } from './expiries.ts';
 import { stateHash } from './hash.ts';
-import { expiryOf, Keys, type KeysOptions } from './keys.ts';
+import { Keys, type KeysOptions } from './keys.ts';
 import {
   type ConflictBounds,
   type ConflictPage,
@@ -58,7 +61,6 @@ import {
   type Resolver,
 } from './merges.ts';
 import type { Pins } from './pins.ts';
-import type { Expiries } from './quorum-writes.ts';
 import { firstKeyOf, selectKeys } from './ranges.ts';
 import {
   type ChangedRows,
@@ -68,18 +70,12 @@ import {
   rowsByKind,
   type Table,
 } from './rows.ts';
-import {
-  type PendingRows,
-  type ScanBounds,
-  type ScanPage,
-  type ScanRange,
-  scanPage,
-} from './scan-page.ts';
+import { countPage, type Overlay, type PageBounds, type ScanPage, scanPage } from './scan-page.ts';
 import { type SessionBounds, type SessionLookup, Sessions } from './sessions.ts';
 import { Owners } from './tombstones.ts';
 import { type TransactionBounds, type TransactionResult, Transactions } from './transactions.ts';
 
-export interface PartitionOptions extends Pick<KeysOptions, 'packs'> {
+export interface PartitionOptions extends Pick<KeysOptions, 'packs' | 'leases'> {
   readonly group: GroupId;
   readonly resolver: Resolver;
   /** Equal on all replicas. Tests use small values. */
@@ -90,7 +86,7 @@ export interface PartitionOptions extends Pick<KeysOptions, 'packs'> {
 
 export type PartitionBounds = SessionBounds &
   ConflictBounds &
-  ScanBounds &
+  PageBounds &
   TransactionBounds &
   Pick<Bounds, 'vectorOriginsMax' | 'snapshotChunkBytes' | 'marksMax' | 'unpackedMax'>;
 
@@ -309,9 +305,17 @@ export class Partition {
     return this.#keys.stored(row);
   }
 
-  scan(range: ScanRange, pending?: PendingRows): ScanPage {
+  scan(range: ScanRange, pending?: Overlay): ScanPage {
     this.#touch();
-    return scanPage(this.#keys, range, this.#bounds, pending);
+    const index = this.earlierIndexOf(range);
+    const overlay = index === null ? pending : this.changes.undo(index);
+    if (range.counts) return countPage(this.#keys, range, overlay);
+    return scanPage(this.#keys, range, this.#bounds, overlay);
+  }
+
+  /** The index at which the scan reads, or null for the present. */
+  earlierIndexOf({ asOf }: ScanRange): LogIndex | null {
+    return asOf !== undefined && asOf >= this.changes.floor ? asOf : null;
   }
 
   /** Sorts the keys if many have changed, which the next scan would have to do. Returns false if not. */
@@ -410,18 +414,33 @@ export class Partition {
       this.#sessions.remember(session, hlc, refused);
       return refused;
     }
-    const expiresAt = expiryOf(operation, options?.wallMs);
     const result =
       operation.kind === 'delete-range'
         ? this.#deleteRange(at, operation)
-        : this.#keys.write({ at, hlc, operation, expiresAt, txn: null, keepsUnseen });
+        : this.#keys.write({
+            at,
+            hlc,
+            operation,
+            expiry: this.#expiryFor(operation, options?.wallMs),
+            txn: null,
+            keepsUnseen,
+          });
     this.#sessions.remember(session, hlc, result);
     return result;
   }
 
+  #expiryFor(operation: WriteOperation, wallMs = 0): Expiry {
+    if (operation.kind === 'delete') return null;
+    const { key, ttlMs = 0 } = operation;
+    if (operation.kind === 'put')
+      return expiryAfter(operation.keepsTtl ? null : ttlMs, wallMs, operation.lease);
+    return expiryAfter(ttlMs === 0 || this.#keys.get(key)?.value ? null : ttlMs, wallMs);
+  }
+
   #deleteRange(at: Position, range: RangeDelete): DeletedRange {
     const hlc = this.#hlc;
-    const { keys, next } = selectKeys(range, this.#keys, this.transactions.locks.keys);
+    const view = range.lease === undefined ? this.#keys : this.#keys.expiries.ofLease(range.lease);
+    const { keys, next } = selectKeys(range, view, this.transactions.locks.keys);
     this.#keys.deleteAll(keys, at, hlc);
     const version = this.#keys.logVersion(at, hlc);
     return { kind: 'deleted', version, count: keys.length, next };

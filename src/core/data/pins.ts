@@ -3,14 +3,15 @@
 // Pins are only in the memory of one replica. A snapshot that loses one starts again.
 
 import type { LogIndex } from '../model/ids.ts';
+import { allKeys, type Interval, sliceIn } from '../model/key-intervals.ts';
 import { limits } from '../model/limits.ts';
-import type { PinOperation, PinRef, Stored } from '../model/operation.ts';
-import { sliceFrom } from './key-order.ts';
+import type { PinOperation, Stored } from '../model/operation.ts';
+import type { PinRef } from '../model/scan-operation.ts';
 
 /** What a scan reads. */
 export interface KeyView {
-  /** A new list of the first `count` keys from `start` on that have a value, in order. */
-  keysFrom(start: string, count: number): readonly string[];
+  /** A new list of the first `count` keys of the interval that have a value, or of the last in reverse. */
+  keysIn(interval: Interval, count: number, isReversed?: boolean): readonly string[];
   read(key: string): Stored | null;
   /** The same as a packed row (packed-row.ts), or null if the key must be read with `read`. */
   readPacked(key: string): Uint8Array | null;
@@ -45,7 +46,7 @@ export class Pins {
     const known = this.#pins.get(name);
     const mustMove = known?.index === previous && known.isOutdated;
     if (known !== undefined && !mustMove) return known.index;
-    const keys = this.#live.keysFrom('', Number.POSITIVE_INFINITY);
+    const keys = this.#live.keysIn(allKeys, Number.POSITIVE_INFINITY);
     this.#pins.set(name, { index, keys, saved: new Map(), isOutdated: false, idleTicks: 0 });
     for (const oldest of this.#pins.keys()) if (this.count > limits.pinsMax) this.drop(oldest);
     return index;
@@ -57,7 +58,7 @@ export class Pins {
     if (pin?.index !== index) return null;
     pin.idleTicks = 0;
     return {
-      keysFrom: (start, count) => sliceFrom(pin.keys, start, count),
+      keysIn: (...selection) => sliceIn(pin.keys, ...selection),
       read: (key) => pin.saved.get(key) ?? this.#live.read(key),
       readPacked: (key) => (pin.saved.has(key) ? null : this.#live.readPacked(key)),
     };

@@ -1,37 +1,32 @@
 // Builds one page of a scan from the keys of a partition, or of a pin.
 
 import { assert } from '../model/assert.ts';
+import { contains, type Interval, intervalOf, sortKeys } from '../model/key-intervals.ts';
 import { type Bounds, utf8Length } from '../model/limits.ts';
 import type { ScanEntry } from '../model/operation.ts';
 import { joinRows, type PackedEntries, packedHeadBytes } from '../model/packed-row.ts';
-import { lowerBound, mergeUnique } from './key-order.ts';
+import type { ScanRange } from '../model/scan-operation.ts';
+import { mergeUnique } from './key-order.ts';
 import type { KeyView } from './pins.ts';
-import { startOf } from './ranges.ts';
-
-export interface ScanRange {
-  readonly prefix: string;
-  /** The page begins after this key; null: at the first key. */
-  readonly after: string | null;
-  /** At least 1. */
-  readonly limit: number;
-  /** Allows `packed` in the page. */
-  readonly packs?: boolean;
-}
 
 export interface ScanPage {
   readonly entries: readonly ScanEntry[];
   /** Further entries. Unpacking and encoding them would take most of a scan's time. */
   readonly packed?: PackedEntries;
-  /** Pass as `after` to get the next page; null at the end. */
+  /** The last key of the page if others follow, otherwise null. */
   readonly next: string | null;
+  readonly count?: number;
 }
 
-export type ScanBounds = Pick<Bounds, 'scanEntriesMax' | 'scanBytesMax'>;
+export type PageBounds = Pick<Bounds, 'scanEntriesMax' | 'scanBytesMax'>;
 
-/** The unmerged writes of a node, which a scan at `one` shows in place of the replica's rows. */
-export interface PendingRows {
+/**
+ * Rows that a scan shows in place of the replica's: the unmerged writes of a node, or what keys held at an
+ * earlier index.
+ */
+export interface Overlay {
   readonly keys: readonly string[];
-  /** Reads any key, with its unmerged writes applied. */
+  /** Reads one of these keys. */
   readonly read: KeyView['read'];
 }
 
@@ -41,29 +36,47 @@ export interface PendingRows {
  */
 export function scanPage(
   source: KeyView,
-  { prefix, after, limit, packs }: ScanRange,
-  bounds: ScanBounds,
-  pending?: PendingRows,
+  range: ScanRange,
+  bounds: PageBounds,
+  overlay?: Overlay,
 ): ScanPage {
+  const { limit, packs, reverse } = range;
+  const interval = intervalOf(range);
   const entriesMax = Math.max(1, Math.min(limit, bounds.scanEntriesMax));
-  const changed = pending?.keys.filter((key) => isInRange(key, { prefix, after })).sort() ?? [];
-  // Each unmerged write may delete a key, and one more key shows whether another page follows.
-  const candidates = source.keysFrom(startOf({ prefix, after }), entriesMax + changed.length + 1);
+  const changed = sortKeys(listChanged(interval, overlay));
+  if (reverse) changed.reverse();
+  // The overlay may hide each of its keys, and one more key shows whether another page follows.
+  const candidates = source.keysIn(interval, entriesMax + changed.length + 1, reverse);
   const page = new PageBuilder(entriesMax, bounds.scanBytesMax);
-  for (const key of changed.length === 0 ? candidates : mergeUnique(candidates, changed)) {
-    if (!key.startsWith(prefix)) break;
-    const packed = packs && changed.length === 0 ? source.readPacked(key) : null;
-    const row = packed ? null : (pending ?? source).read(key);
+  let passed = 0;
+  for (const key of changed.length === 0 ? candidates : mergeUnique(candidates, changed, reverse)) {
+    const isChanged = passed < changed.length && key === changed[passed];
+    if (isChanged) passed += 1;
+    const packed = packs && !isChanged ? source.readPacked(key) : null;
+    const row = packed ? null : (isChanged ? overlay : source)?.read(key);
     if (packed) page.addPacked(key, packed);
     else if (row?.value) page.add({ key, ...row, value: row.value });
-    else assert(changed[lowerBound(changed, key)] === key, 'a sorted key is live');
+    else assert(isChanged, 'a sorted key is live');
     if (page.isFull) break;
   }
   return page.finish();
 }
 
-export function isInRange(key: string, { prefix, after }: Omit<ScanRange, 'limit'>): boolean {
-  return key.startsWith(prefix) && (after === null || key > after);
+/** The response to a scan that asks only for the number of keys. */
+export function countPage(
+  source: Pick<KeyView, 'read'> & { countIn(interval: Interval): number },
+  range: ScanRange,
+  overlay?: Overlay,
+): ScanPage {
+  const interval = intervalOf(range);
+  let count = source.countIn(interval);
+  for (const key of listChanged(interval, overlay))
+    count += (overlay?.read(key)?.value ? 1 : 0) - (source.read(key)?.value ? 1 : 0);
+  return { entries: [], next: null, count };
+}
+
+function listChanged(interval: Interval, overlay: Overlay | undefined): string[] {
+  return overlay?.keys.filter((key) => contains(interval, key)) ?? [];
 }
 
 class PageBuilder {

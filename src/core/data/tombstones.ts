@@ -10,8 +10,8 @@ import {
 } from '../model/applied-state.ts';
 import type { WatermarkCommand } from '../model/command.ts';
 import { compareIds, type LogIndex, logIndex, type NodeId, type Version } from '../model/ids.ts';
+import { lowerBound, precedes } from '../model/key-intervals.ts';
 import { limits } from '../model/limits.ts';
-import { lowerBound } from './key-order.ts';
 
 export class Tombstones {
   /** Those of range deletes. A row for each key would double the time of such a delete. */
@@ -28,7 +28,7 @@ export class Tombstones {
     if (this.shared.count === 0) return null;
     let latest: Version | null = null;
     for (const { keys, version } of this.shared.rows()) {
-      const isCandidate = version.index > (latest?.index ?? 0) && key <= (keys.at(-1) ?? '');
+      const isCandidate = version.index > (latest?.index ?? 0) && !precedes(keys.at(-1) ?? '', key);
       if (isCandidate && keys[lowerBound(keys, key)] === key) latest = version;
     }
     return latest && { kind: 'item', key, value: null, version: latest, dot: null };

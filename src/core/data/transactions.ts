@@ -42,7 +42,8 @@ import {
   transactionName,
   valueBytes,
 } from '../model/transaction.ts';
-import { type Keys, timeAfter } from './keys.ts';
+import { expiryAfter } from './expiries.ts';
+import type { Keys } from './keys.ts';
 import type { Position } from './merges.ts';
 import type { RowsByKind, Table } from './rows.ts';
 import type { SessionLookup, Sessions } from './sessions.ts';
@@ -73,7 +74,13 @@ export type Decided = Decision & {
 export type TransactionResult =
   | Vote
   | Decided
-  | { readonly kind: 'resolved'; readonly txn: SessionRef; readonly anchor: GroupId }
+  /** `index` is null unless this entry has written the part. */
+  | {
+      readonly kind: 'resolved';
+      readonly txn: SessionRef;
+      readonly anchor: GroupId;
+      readonly index: LogIndex | null;
+    }
   /** A transaction of an earlier holder of the lock is open. Nothing has changed. */
   | { readonly kind: 'locked' }
   | { readonly kind: 'done' };
@@ -185,7 +192,7 @@ export class Transactions {
    * Decides the transaction after all other partitions have voted yes. This partition's own part is checked
    * and written in the same step, so it needs no lock.
    */
-  #commit({ others, ...own }: CommitCommand, at: Position, hlc: Timestamp): Decided {
+  #commit({ others, sharesTime, ...own }: CommitCommand, at: Position, hlc: Timestamp): Decided {
     const { txn, part } = own;
     const { sessions, bounds } = this.#options;
     const known = this.decisionOn(txn);
@@ -197,7 +204,14 @@ export class Transactions {
     const values = this.valuesOf(part);
     for (const fence of part.fences) this.fences.raise(fence);
     this.#write(own, at, hlc);
-    if (others.length > 0) this.decided.set({ kind: 'decided', txn, index: at.index, others });
+    if (others.length > 0)
+      this.decided.set({
+        kind: 'decided',
+        txn,
+        index: at.index,
+        others,
+        ...(sharesTime && { committedAt: hlc }),
+      });
     sessions.remember(txn, hlc, { kind: 'committed', index: at.index });
     return { kind: 'decided', txn, values, outcome: 'committed', index: at.index, why: null };
   }
@@ -209,25 +223,25 @@ export class Transactions {
     return this.#rememberAborted(txn, why, hlc);
   }
 
-  #resolve({ txn, anchor, outcome }: ResolveCommand, at: Position, hlc: Timestamp) {
+  #resolve({ txn, anchor, outcome, committedAt }: ResolveCommand, at: Position, hlc: Timestamp) {
     const row = this.locks.table.get(transactionName(txn));
-    if (row !== undefined) {
-      this.locks.remove(row);
-      if (outcome === 'committed') this.#write(row, at, hlc);
-    }
-    return { kind: 'resolved', txn, anchor } as const;
+    if (row !== undefined) this.locks.remove(row);
+    const isWritten = row !== undefined && outcome === 'committed';
+    if (isWritten) this.#write(row, at, committedAt ?? hlc);
+    return { kind: 'resolved', txn, anchor, index: isWritten ? at.index : null } as const;
   }
 
   #write({ txn, part, wallMs }: Proposal, at: Position, hlc: Timestamp): void {
     const name = transactionName(txn);
-    for (const { key, value, ttlMs, expiresAt: exact } of part.writes) {
+    for (const { key, value, ttlMs, expiresAt, lease } of part.writes) {
       // These writes need no condition or context, because the reads were already validated.
       const operation =
         value === null
           ? ({ kind: 'delete', key, ifVersion: null, context: null } as const)
           : ({ kind: 'put', key, value, ifVersion: null, context: null } as const);
-      const expiresAt = exact ?? (ttlMs === null ? undefined : timeAfter(ttlMs, wallMs));
-      this.#options.keys.write({ at, hlc, operation, expiresAt, txn: name });
+      const expiry =
+        expiresAt === undefined ? expiryAfter(ttlMs, wallMs, lease) : { at: expiresAt };
+      this.#options.keys.write({ at, hlc, operation, expiry, txn: name });
     }
   }
 

@@ -15,8 +15,10 @@ import type {
   Timestamp,
   Version,
 } from './ids.ts';
+import { type Interval, sliceIn, sortKeys } from './key-intervals.ts';
 import type { DeletedRange } from './key-range.ts';
-import type { LockHolder, SessionRef } from './operation.ts';
+import type { LockHolder } from './lock-operation.ts';
+import type { SessionRef } from './operation.ts';
 import type { Batch, Checkpoint, Digest, PbftVote, Signed } from './statement.ts';
 import type { AbortCause, Part } from './transaction.ts';
 
@@ -169,6 +171,8 @@ export interface DecidedRow {
   readonly txn: SessionRef;
   readonly index: LogIndex;
   readonly others: readonly GroupId[];
+  /** See `CommitCommand.sharesTime`. */
+  readonly committedAt?: Timestamp;
 }
 
 /** The greatest fencing token that this partition has seen for the lock `name`. */
@@ -184,6 +188,8 @@ export interface ExpiryRow {
   readonly key: string;
   readonly version: LogIndex;
   readonly at: number;
+  /** The value is deleted when this lease has ended. `at` is then never reached. */
+  readonly lease?: LogIndex;
 }
 
 /** Control group: a lease, which its client renews to show that it is alive. `id` is a log index. */
@@ -374,11 +380,8 @@ export interface StoredItems {
   peek(key: string): ItemRow | null;
   /** All keys that were not taken, in any order. */
   takeRest(): readonly ItemRow[];
-  /**
-   * The first `count` keys from `start` on that have a value and were not taken, in the order of a scan.
-   * Returns null if the rows are stored in another order.
-   */
-  keysFrom(start: string, count: number): readonly string[] | null;
+  /** The first or last `count` keys of the interval that have a value and were not taken, in scan order. */
+  keysIn(interval: Interval, count: number, isReversed?: boolean): readonly string[];
 }
 
 /** Wraps items that are already in memory as `StoredItems`. */
@@ -417,14 +420,9 @@ class ItemsInHand implements StoredItems {
     return row;
   }
 
-  keysFrom(start: string, count: number): readonly string[] {
-    const rows = [...this.#rows.values()].filter(
-      ({ key, value }) => key >= start && value !== null,
-    );
-    return rows
-      .map(({ key }) => key)
-      .sort()
-      .slice(0, count);
+  keysIn(interval: Interval, count: number, isReversed = false): readonly string[] {
+    const live = [...this.#rows.values()].filter(({ value }) => value !== null);
+    return sliceIn(sortKeys(live.map(({ key }) => key)), interval, count, isReversed);
   }
 
   takeRest(): readonly ItemRow[] {

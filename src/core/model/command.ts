@@ -88,6 +88,8 @@ export interface ResolveCommand {
   readonly anchor: GroupId;
   readonly outcome: TransactionOutcome;
   readonly hlc: Timestamp;
+  /** The timestamp of the commit, which the writes get in place of `hlc`. */
+  readonly committedAt?: Timestamp;
 }
 
 /**
@@ -101,6 +103,8 @@ export interface CommitCommand {
   readonly others: readonly GroupId[];
   readonly wallMs: number;
   readonly hlc: Timestamp;
+  /** Set from the feature level `keyspace` on: the other partitions get the timestamp of this entry. */
+  readonly sharesTime?: boolean;
 }
 
 /** Logged by the partition that decides a transaction. Aborts it, unless it has already committed. */
@@ -123,7 +127,7 @@ interface RaiseCommand {
   readonly fence: Fence;
 }
 
-/** Deletes a value whose TTL has passed, unless the key has been written since. */
+/** Deletes a value whose TTL has passed or whose lease has ended, unless the key has been written since. */
 export interface ExpireCommand {
   readonly kind: 'expire';
   readonly key: string;

@@ -91,8 +91,11 @@ export const features = {
   mergedExpiry: 7,
   /** One message confirms the leadership of many partitions. */
   sharedReads: 7,
-  /** One log entry deletes many keys of a range. */
-  rangeDeletes: 7,
+  /**
+   * Range deletes; scans with an end, in reverse or for a count; leases and kept TTLs of keys; a TTL for an
+   * increment; and one timestamp for all parts of a transaction.
+   */
+  keyspace: 7,
 } as const;
 
 export type Feature = keyof typeof features;

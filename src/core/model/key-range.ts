@@ -1,6 +1,6 @@
 // A range of keys, and the request and the result of deleting it.
 
-import type { GroupId, Version } from './ids.ts';
+import type { GroupId, LogIndex, Version } from './ids.ts';
 
 /** The keys with the prefix, from `from` on, and below `before` unless that is null. */
 export interface KeyRange {
@@ -15,6 +15,8 @@ export interface RangeDelete extends KeyRange {
   readonly group: GroupId;
   /** The maximum number of keys. */
   readonly limit: number;
+  /** Deletes only the keys that belong to this lease. */
+  readonly lease?: LogIndex;
 }
 
 export interface DeletedRange {

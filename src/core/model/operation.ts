@@ -14,8 +14,10 @@ import type {
 } from './ids.ts';
 import type { DeletedRange, RangeDelete } from './key-range.ts';
 import { utf8Length } from './limits.ts';
+import type { LockHolder, LockOperation, LockStatus } from './lock-operation.ts';
 import type { PackedEntries } from './packed-row.ts';
 import type { Excerpt, ReplicaView } from './replica-view.ts';
+import type { ScanOperation } from './scan-operation.ts';
 import type { NodeStatus, ReplicaHash } from './status.ts';
 import {
   type AbortCause,
@@ -24,6 +26,7 @@ import {
   partBytes,
   type ReadValue,
   type TransactionOutcome,
+  type WrittenPart,
 } from './transaction.ts';
 export type Consistency = 'one' | 'quorum' | 'all';
 export const consistencies: readonly Consistency[] = ['one', 'quorum', 'all'];
@@ -41,6 +44,10 @@ export type WriteOperation =
       readonly context: VersionVector | null;
       /** How long the value exists; default: without limit. */
       readonly ttlMs?: number;
+      /** The value expires when the previous one would have. */
+      readonly keepsTtl?: boolean;
+      /** The value is deleted when this lease has ended. */
+      readonly lease?: LogIndex;
     }
   | {
       readonly kind: 'delete';
@@ -48,8 +55,13 @@ export type WriteOperation =
       readonly ifVersion: LogIndex | null;
       readonly context: VersionVector | null;
     }
-  /** Adds to a safe integer. A missing key counts as 0. */
-  | { readonly kind: 'increment'; readonly key: string; readonly delta: number };
+  /** Adds to a safe integer. A missing key counts as 0, and only such a key gets the TTL. */
+  | {
+      readonly kind: 'increment';
+      readonly key: string;
+      readonly delta: number;
+      readonly ttlMs?: number;
+    };
 
 export type ReadOperation =
   | {
@@ -58,20 +70,7 @@ export type ReadOperation =
       /** Queues the read behind other clients that compete for this key (see `Turns` in calls/reads.ts). */
       readonly turn?: boolean;
     }
-  /** One page of a partition, in key order (UTF-16 code units), after the key `after`. */
-  | {
-      readonly kind: 'scan';
-      readonly group: GroupId;
-      readonly prefix: string;
-      readonly after: string | null;
-      readonly limit: number;
-      /** Reads the keys as they were when they were pinned. */
-      readonly pin?: PinRef;
-      /** Asks for the same page of these partitions too, if the node leads them (`Others`). */
-      readonly others?: readonly GroupId[];
-      /** The client can read `packed`. */
-      readonly packs?: boolean;
-    }
+  | ScanOperation
   | PinOperation
   /** Ends the hold of a pin, and also the pin itself unless `keepsKeys` is true. */
   | {
@@ -97,11 +96,6 @@ export interface PinOperation {
   readonly holdMs: number;
 }
 
-export interface PinRef {
-  readonly name: string;
-  readonly index: LogIndex;
-}
-
 /**
  * Reads and writes keys of any partitions atomically. Executed by the leader of the first part's partition.
  */
@@ -109,6 +103,8 @@ export interface TransactOperation {
   readonly kind: 'transact';
   /** Sorted by group, each group once. */
   readonly parts: readonly GroupPart[];
+  /** The response waits until the partitions have written, so that it can have `written`. */
+  readonly awaitsVersions?: boolean;
 }
 
 /**
@@ -125,6 +121,11 @@ export interface WatchOperation {
   readonly others?: readonly GroupId[];
   /** The index `after` of each of them, unless that is null. */
   readonly afters?: readonly LogIndex[];
+  /**
+   * How far the client knows the changes of `group` and `others`. In place of the present index, it then gets
+   * that of the last change that it lacks, if there is one.
+   */
+  readonly known?: readonly LogIndex[];
 }
 
 /** Answered by the node that is asked, from its own state. */
@@ -276,6 +277,8 @@ export interface Request {
   readonly fence?: Fence;
   /** Only in a PBFT cluster: the client's signature of all the fields above. */
   readonly seal?: ClientSeal;
+  /** The latest `time` that the client has received. What the request writes gets a later timestamp. */
+  readonly seen?: Timestamp | undefined;
 }
 
 /**
@@ -290,6 +293,8 @@ export interface ClientSeal {
 export interface Reply {
   readonly id: number;
   readonly result: Result;
+  /** The node's clock, which is not before any write that the result reflects. Absent with PBFT. */
+  readonly time?: Timestamp;
 }
 
 /** What a read returns of a key that has a value or a tombstone. */
@@ -322,6 +327,8 @@ export interface GroupPage {
   readonly group: GroupId;
   readonly entries: readonly ScanEntry[];
   readonly next: string | null;
+  /** The response to `counts`. */
+  readonly count?: number;
 }
 
 export interface GroupChangeList {
@@ -387,8 +394,11 @@ export type Result =
       readonly entries: readonly ScanEntry[];
       /** Further entries, in between the others. */
       readonly packed?: PackedEntries;
-      /** Pass as `after` to get the next page; null at the end. */
+      /** Pass as `after`, or in reverse as `before`, to get the next page; null at the end. */
       readonly next: string | null;
+      readonly count?: number;
+      /** The states that were read of `group` and `others`; 0 if unserved. Absent at `one`, and for pins. */
+      readonly indexes?: readonly LogIndex[];
       /** At `one`: the range may lack writes from just before a restart (replicas/undecided-entries.ts). */
       readonly isUndecided?: boolean;
       /** Only sent by nodes of 528c38f9. The field keeps its place in the message. */
@@ -414,6 +424,8 @@ export type Result =
        * The values of the keys that were read with version null. Empty when the response is repeated.
        */
       readonly values: readonly ReadValue[];
+      /** For `awaitsVersions`: the partitions that have reported their writes in time. */
+      readonly written?: readonly WrittenPart[];
     }
   /** All changes after `after` and up to the index `upTo`. */
   | (Others<GroupChangeList> & { readonly kind: 'changes' } & Omit<GroupChangeList, 'group'>)
@@ -530,45 +542,6 @@ export function requestBytes({ operation }: Request): number {
 }
 
 const overheadBytes = 256;
-
-export interface LockHolder {
-  readonly lease: LogIndex;
-  /** The log index at which the lock was granted. */
-  readonly token: LogIndex;
-  /** What the holder says about itself, for elections. */
-  readonly value: string;
-  /** The physical time at which the lock was granted. */
-  readonly since: number;
-}
-
-/** Locks and leases, executed by the leader of the control group. All may be repeated. */
-export type LockOperation =
-  | { readonly kind: 'lease-begin'; readonly ttlMs: number; readonly client: string }
-  | { readonly kind: 'lease-renew'; readonly lease: LogIndex }
-  /** Releases the lock that the lease holds. */
-  | { readonly kind: 'lease-end'; readonly lease: LogIndex }
-  | {
-      readonly kind: 'lock-ask';
-      readonly name: string;
-      readonly lease: LogIndex;
-      readonly value: string;
-      /** False: refused when another client holds the lock. */
-      readonly waits: boolean;
-    }
-  /** Waits until the holder's token differs from `after` (0: no holder). With null, returns at once. */
-  | { readonly kind: 'observe'; readonly name: string; readonly after: LogIndex | null };
-
-/** A lock with its holder, or one that is granted again soon. */
-export interface LockStatus {
-  readonly name: string;
-  readonly holder: LockHolder | null;
-  /** The client that holds it; empty when there is none. */
-  readonly client: string;
-  /** Clients that wait for it. */
-  readonly waiting: number;
-  /** When it is granted again unless its holder renews it. Only the leader of the control group knows. */
-  readonly freeInMs?: number;
-}
 
 /**
  * Writes with consistency `one` (tentative writes; Bayou, Terry et al. 1995).

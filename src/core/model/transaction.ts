@@ -21,6 +21,8 @@ export interface TransactionWrite {
   readonly ttlMs: number | null;
   /** Milliseconds since the epoch. Replaces `ttlMs`, from the feature level `mergedExpiry` on. */
   readonly expiresAt?: number;
+  /** The value is deleted when this lease has ended. Replaces `ttlMs`. */
+  readonly lease?: LogIndex;
 }
 
 /** The option of `tx.put` for `expiresAt`. It is a symbol because it is only for the Redis gateway. */
@@ -40,6 +42,12 @@ export interface Part {
 export interface GroupPart {
   readonly group: GroupId;
   readonly part: Part;
+}
+
+/** The writes of a transaction in this partition have the version `index`. */
+export interface WrittenPart {
+  readonly group: GroupId;
+  readonly index: LogIndex;
 }
 
 /** The value of a key that was read with version null. */

@@ -5,6 +5,7 @@
 import type { Bootstrap, NodeOptions } from '../contract.ts';
 import { Control, type ControlBirth, type Planner } from '../control/control.ts';
 import { ChangeMemory } from '../data/changes.ts';
+import type { LeaseView } from '../data/expiries.ts';
 import { Journal } from '../data/journal.ts';
 import { lastWriteWins, type Resolver, resolverWith } from '../data/merges.ts';
 import { Partition } from '../data/partition.ts';
@@ -42,6 +43,7 @@ export interface ReplicaFactoryOptions {
   readonly node: NodeOptions;
   readonly random: Random;
   readonly lateMembers: LateMembers;
+  readonly knownLeases: LeaseView;
   /** Called when a replica's Raft machine may have output. */
   readonly onTouched: (replica: Replica) => void;
 }
@@ -50,6 +52,7 @@ export class ReplicaFactory {
   readonly #options: NodeOptions;
   readonly #random: Random;
   readonly #lateMembers: LateMembers;
+  readonly #leases: LeaseView;
   readonly #onTouched: (replica: Replica) => void;
   readonly #placement: PlacementTable;
   readonly #initialRow: ControlBirth;
@@ -61,7 +64,14 @@ export class ReplicaFactory {
   readonly #counters = new Map<GroupId, number>();
   readonly #changeMemory: ChangeMemory;
 
-  constructor({ node: options, random, lateMembers, onTouched }: ReplicaFactoryOptions) {
+  constructor({
+    node: options,
+    random,
+    lateMembers,
+    knownLeases,
+    onTouched,
+  }: ReplicaFactoryOptions) {
+    this.#leases = knownLeases;
     this.#options = options;
     this.#changeMemory = new ChangeMemory(options.bounds);
     this.#random = random;
@@ -201,7 +211,13 @@ export class ReplicaFactory {
     const { bounds = limits, self, storageId, incarnation } = this.#options;
     const resolver = resolverOf(this.#options);
     const changeMemory = this.#changeMemory;
-    const partition = new Partition({ group, resolver, bounds, changeMemory });
+    const partition = new Partition({
+      group,
+      resolver,
+      bounds,
+      changeMemory,
+      leases: this.#leases,
+    });
     if (kept?.point) partition.restore(kept.rows, { changed: false, stored: kept.items });
     const origin = originOf({ node: self, storageId, group, incarnation });
     const journal = new Journal({ origin, lastCounter: this.#counters.get(group) ?? 0 });

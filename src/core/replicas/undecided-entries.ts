@@ -4,12 +4,12 @@
 
 import type { Journal } from '../data/journal.ts';
 import type { Partition } from '../data/partition.ts';
-import { contains } from '../data/ranges.ts';
-import { isInRange, type ScanRange } from '../data/scan-page.ts';
 import type { Command } from '../model/command.ts';
 import type { Entry } from '../model/configuration.ts';
+import { contains, intervalOf } from '../model/key-intervals.ts';
 import type { KeyRange } from '../model/key-range.ts';
 import { dotKey } from '../model/records.ts';
+import type { ScanBounds } from '../model/scan-operation.ts';
 import { transactionName } from '../model/transaction.ts';
 import type { Raft } from '../raft/raft.ts';
 
@@ -19,7 +19,7 @@ interface PartitionState {
 }
 
 /** What a get or a scan reads. */
-export type ReadKeys = { readonly key: string } | Omit<ScanRange, 'limit'>;
+export type ReadKeys = { readonly key: string } | ScanBounds;
 type WrittenKeys = { readonly key: string } | KeyRange;
 
 /** An entry of the recovered log, and a key or range that it may change. */
@@ -60,8 +60,8 @@ export class UndecidedEntries {
 
 function mayOverlap(read: ReadKeys, written: WrittenKeys): boolean {
   if ('key' in written)
-    return 'key' in read ? read.key === written.key : isInRange(written.key, read);
-  if ('key' in read) return contains(written, read.key);
+    return 'key' in read ? read.key === written.key : contains(intervalOf(read), written.key);
+  if ('key' in read) return contains(intervalOf(written), read.key);
   return read.prefix.startsWith(written.prefix) || written.prefix.startsWith(read.prefix);
 }
 

@@ -8,6 +8,7 @@ import type { ItemRow } from '../model/applied-state.ts';
 import type { DataCommand } from '../model/command.ts';
 import { type Configuration, type LogStart, membersOf, votersOf } from '../model/configuration.ts';
 import { logIndex, type NodeId } from '../model/ids.ts';
+import { type Interval, sliceIn } from '../model/key-intervals.ts';
 import type { KeyRange } from '../model/key-range.ts';
 import type { ScanEntry } from '../model/operation.ts';
 import type { RecoveredGroup } from '../model/records.ts';
@@ -77,8 +78,12 @@ export class RescuedPartition {
       takeTombstones: () => tombstones,
       keyBytes: 0,
       takeRest: () => [],
-      keysFrom: (start: string, count: number) =>
-        this.#rangeKeys.filter((key) => key >= start && !this.#loaded.has(key)).slice(0, count),
+      keysIn: (interval: Interval, count: number) =>
+        sliceIn(
+          this.#rangeKeys.filter((key) => !this.#loaded.has(key)),
+          interval,
+          count,
+        ),
     };
     this.state.restore(rows, { changed: false, stored });
     // A stored row lacks its siblings, so such keys must be read through the state machine.

@@ -10,7 +10,7 @@
 
 import type { PreparedRow } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
-import type { GroupId } from '../model/ids.ts';
+import type { GroupId, LogIndex, Timestamp } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { SessionRef } from '../model/operation.ts';
 import {
@@ -259,6 +259,8 @@ interface Resolve {
   readonly txn: SessionRef;
   readonly anchor: GroupId;
   readonly outcome: TransactionOutcome;
+  /** See `ResolveCommand`. */
+  readonly committedAt?: Timestamp;
 }
 
 /** The response to `Resolve`, once the outcome is carried out. */
@@ -266,6 +268,8 @@ interface Resolved {
   readonly kind: 'resolved';
   readonly txn: SessionRef;
   readonly group: GroupId;
+  /** The entry that has written the part. Absent in the response to a repetition. */
+  readonly index?: LogIndex;
 }
 
 /** Asks the deciding partition for the outcome. Sent by a partition that has waited too long for it. */

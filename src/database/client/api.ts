@@ -44,7 +44,7 @@ export interface ConnectOptions {
   /** A prefix for the random client id, which makes this client easy to recognize. */
   readonly name?: string;
   /**
-   * The default level of `put`, `get`, `del`, `incr` and `scan`. A call that does not have this level uses
+   * The default level of `put`, `get`, `del`, `incr`, `scan` and `count`. A call that does not have this level uses
    * `quorum` (docs/guide/consistency.md). Default: DSYS_CONSISTENCY, or `quorum`.
    */
   readonly consistency?: Consistency;
@@ -72,7 +72,10 @@ export interface Fence {
   readonly token: number;
 }
 
-export interface IncrementOptions extends ReadOptions {}
+export interface IncrementOptions extends ReadOptions {
+  /** If the increment creates the key, it is deleted after this time. Otherwise it keeps its expiry. */
+  readonly ttlMs?: number;
+}
 
 export interface DeleteOptions extends ReadOptions {
   /** Write only if the key has this version (its log index); 0: only if the key does not exist. */
@@ -81,16 +84,34 @@ export interface DeleteOptions extends ReadOptions {
   readonly context?: VersionVector;
 }
 
-export interface PutOptions extends DeleteOptions {
-  /** The value is deleted after this time. */
-  readonly ttlMs?: number;
+/** When a value ends. A put without these options removes the TTL or lease of the key. */
+export interface ExpiryOptions {
+  /** The value is deleted after this time. `keep` preserves the TTL or lease of the previous value. */
+  readonly ttlMs?: number | 'keep';
+  /** The value is deleted when this lease ends. A number is the `id` of a lease, or the `lease` of a lock. */
+  readonly lease?: Lease | number;
 }
 
-export interface ScanOptions extends ReadOptions {
+export interface PutOptions extends DeleteOptions, ExpiryOptions {}
+
+/** Selects keys. They are ordered by their UTF-8 bytes, and the bounds need not exist. */
+export interface RangeOptions extends ReadOptions {
   /** The empty prefix matches every key. */
   readonly prefix?: string;
-  /** Continues after this key, which need not exist. */
+  /** Only keys above this one. */
   readonly after?: string;
+  /** Only keys below this one. */
+  readonly before?: string;
+}
+
+export interface DeleteRangeOptions extends RangeOptions {
+  /** Called with the number of keys after each step, so that it is known after a failure too. */
+  readonly onDeleted?: (count: number) => void;
+}
+
+export interface ScanOptions extends RangeOptions {
+  /** Begins with the highest key. */
+  readonly reverse?: boolean;
   /** Maximum number of entries; default all. */
   readonly limit?: number;
   /**
@@ -151,6 +172,14 @@ export interface Entry extends JsonReadable, Pick<ReadResult, 'siblings' | 'expi
   readonly version: Version;
 }
 
+export interface Entries extends AsyncIterable<Entry> {
+  /**
+   * Pass as `from` to `watch`, to get exactly the changes that the scan has not shown. Throws before the first
+   * entry, at `one`, and with `compacted` if too much was written during the scan.
+   */
+  readonly cursor: string;
+}
+
 export interface TransactionOptions extends Pick<ReadOptions, 'fence' | 'signal'> {
   /** The timeout for all attempts together. Default 5000. */
   readonly timeoutMs?: number;
@@ -166,7 +195,7 @@ export interface Transaction {
   put(key: string, value: Value, options?: TransactionPutOptions): void;
   del(key: string, options?: TransactionDeleteOptions): void;
   /** Returns the new number. */
-  incr(key: string, delta?: number): Promise<number>;
+  incr(key: string, delta?: number, options?: Pick<IncrementOptions, 'ttlMs'>): Promise<number>;
 }
 
 export interface TransactionDeleteOptions {
@@ -177,10 +206,7 @@ export interface TransactionDeleteOptions {
   readonly ifVersion?: number;
 }
 
-export interface TransactionPutOptions extends TransactionDeleteOptions {
-  /** The value is deleted after this time. `keep` preserves the expiry time of the previous value. */
-  readonly ttlMs?: number | 'keep';
-}
+export interface TransactionPutOptions extends TransactionDeleteOptions, ExpiryOptions {}
 
 export interface TransactionValue extends JsonReadable {
   readonly found: boolean;
@@ -198,19 +224,38 @@ export type BatchOperation =
   | { readonly get: string }
   /** The batch fails with `condition-failed` if the key has another version (0: no value). */
   | { readonly check: string; readonly version: number }
-  | {
-      readonly put: string;
-      readonly value: Value;
-      readonly ttlMs?: number;
-      /** The same as a `check` of this key. */
-      readonly ifVersion?: number;
-    }
+  /** `ifVersion` is the same as a `check` of this key. */
+  | ({ readonly put: string; readonly value: Value } & TransactionPutOptions)
+  /** Adds `by`, or 1. The TTL applies only if this creates the key. */
+  | { readonly incr: string; readonly by?: number; readonly ttlMs?: number }
   | { readonly del: string; readonly ifVersion?: number };
 
 export interface BatchResult {
   readonly id: string;
   /** The result of each `get`, in order. The values are those from before the writes of the batch. */
   readonly values: readonly (TransactionValue & { readonly key: string })[];
+  /** The new number of each `incr`, in order. */
+  readonly sums: readonly number[];
+  /**
+   * The version that each `put`, `incr` and `del` has written, in order. It is null if a failure kept the
+   * key's partition from reporting it. The write is committed nevertheless.
+   */
+  readonly versions: readonly (Pick<Version, 'index'> | null)[];
+}
+
+export interface LeaseOptions extends Pick<ReadOptions, 'signal'> {
+  /** How long the keys survive if this client stops renewing the lease. Default 10,000. */
+  readonly ttlMs?: number;
+}
+
+/** Keeps keys alive. It is renewed until it is released, or until its client is closed. */
+export interface Lease extends AsyncDisposable {
+  /** Lets other clients add keys to this lease. */
+  readonly id: number;
+  /** Aborted when the lease may have ended. Its keys are deleted only later. */
+  readonly lost: AbortSignal;
+  /** Deletes the keys. Rejects with `lease-lost` if the lease was not held until now. */
+  release(): Promise<void>;
 }
 
 export interface LockOptions extends Pick<ReadOptions, 'signal'> {
@@ -378,11 +423,16 @@ export interface Db extends AsyncDisposable {
   /** Adds to an integer. A key without a value counts as 0. */
   incr(key: string, delta?: number, options?: IncrementOptions): Promise<IncrementResult>;
   /**
-   * All partitions, in key order. Pages are read at different times, some ahead of the caller, and the
-   * timeout applies to each request. At `one`, every partition needs one reachable replica, and the default
-   * timeout is 10 seconds.
+   * The entries of a range, in key order. The timeout applies to each page. At `one`, every partition needs
+   * one reachable replica, and the default timeout is 10 seconds.
    */
-  scan(options?: ScanOptions): AsyncIterable<Entry>;
+  scan(options?: ScanOptions): Entries;
+  /** The number of entries that a scan of the range would yield. */
+  count(options?: Omit<ScanOptions, 'reverse' | 'limit'>): Promise<number>;
+  /** Deletes the keys of a range, and returns their number. It is not atomic, and needs a prefix or a bound. */
+  deleteRange(options: DeleteRangeOptions): Promise<number>;
+  /** Begins a lease, which `put` binds keys to. */
+  lease(options?: LeaseOptions): Promise<Lease>;
   /**
    * Runs the callback and commits its writes atomically, provided that nothing it has read has changed.
    * After a conflict with another client, the callback runs again, so it must not have side effects.
@@ -391,7 +441,7 @@ export interface Db extends AsyncDisposable {
     callback: (tx: Transaction) => Promise<Result> | Result,
     options?: TransactionOptions,
   ): Promise<Result>;
-  /** Checks, reads and writes several keys atomically, in one request. */
+  /** Checks, reads and writes several keys atomically. Without `incr`, that takes one request. */
   batch(operations: readonly BatchOperation[], options?: TransactionOptions): Promise<BatchResult>;
   /** Waits for the lock and keeps it until it is released. */
   lock(name: string, options?: LockOptions): Promise<Lock>;
@@ -402,7 +452,8 @@ export interface Db extends AsyncDisposable {
    */
   observe(name: string, options?: Pick<ReadOptions, 'signal'>): AsyncIterable<Holder | null>;
   /**
-   * Every change of a key or prefix, without gaps. Changes of one partition come in order.
+   * Every change of a key or prefix, without gaps. A write comes after those that its client had made or read
+   * before, and the parts of a transaction come together.
    */
   watch(options?: WatchOptions): Changes;
   /** The latest conflicts between writes, oldest first within each partition. */

@@ -25,7 +25,7 @@ const names: Readonly<Record<ClusterKind, string>> = {
 type Missing = string | readonly [what: string, instead: Advice];
 
 const quorum = 'use quorum, which is the default';
-const locks = 'locks and elections';
+const locks = 'locks, leases and elections';
 const mayLie = 'changes of its members, because their number decides how many may lie';
 const versions = 'use ifVersion to replace only the value that you have read';
 
@@ -203,7 +203,8 @@ export function expectOperation(kind: ClusterKind, asked: CallRequest): void {
     level[consistency],
     via ? 'single nodes' : undefined,
     fence === undefined ? undefined : 'fences',
-    'ttlMs' in operation ? 'expiry' : undefined,
+    'ttlMs' in operation || 'keepsTtl' in operation ? 'expiry' : undefined,
+    'lease' in operation ? 'locks' : undefined,
     'context' in operation && operation.context !== null ? 'contexts' : undefined,
   ] as const;
   for (const capability of needed) if (capability !== undefined) expectCapability(kind, capability);

@@ -12,15 +12,13 @@ import {
   storageId,
 } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
+import type { LockStatus } from '../../core/model/lock-operation.ts';
 import type {
   AdminOperation,
   ConflictingWrite,
-  LockStatus,
   NodeQuery,
   Operation,
   Records,
-  ScanEntry,
-  Stored,
   TentativeWrite,
   Topology,
 } from '../../core/model/operation.ts';
@@ -41,10 +39,13 @@ import type {
   ControlState,
   Db,
   DeleteOptions,
-  Entry,
+  DeleteRangeOptions,
+  Entries,
   Holder,
   IncrementOptions,
   IncrementResult,
+  Lease,
+  LeaseOptions,
   LeaveOptions,
   Lock,
   LockInfo,
@@ -70,40 +71,25 @@ import {
   checkDelta,
   checkedContext,
   checkKey,
-  checkLimit,
-  checkPrefix,
   checkTimeout,
   checkTtl,
   checkValue,
   expectKind,
-  expiryOf,
   ownValue,
   Requests,
   type ResultOf,
-  textOf,
 } from './dispatch/requests.ts';
 import type { RoutingTable } from './dispatch/routing.ts';
 import { withJson } from './json-values.ts';
+import { beginKeyLease, checkExpiry } from './operations/key-leases.ts';
 import { LeasedLocks } from './operations/leased-locks.ts';
-import {
-  fetchFirstPages,
-  type MergeOptions,
-  mergePartitions,
-  type Page,
-  type PageQuery,
-} from './operations/merged-scan.ts';
-import { MonotonicReads, readMs, scanAtOneMs } from './operations/monotonic-reads.ts';
+import { MonotonicReads, readMs } from './operations/monotonic-reads.ts';
 import { OptimisticTransactions } from './operations/optimistic-transactions.ts';
-import {
-  deletedKeysMax,
-  deleteInPartitions,
-  type RangeOptions,
-} from './operations/range-deletes.ts';
-import { type FetchPage, readSnapshot, type SnapshotOptions } from './operations/snapshots.ts';
+import { optionalReadFields, Ranges } from './operations/ranges.ts';
+import { readSnapshot, type SnapshotOptions } from './operations/snapshots.ts';
 import { Watch } from './operations/watch.ts';
 import type { ClientPlatform } from './platform/platform.ts';
 import { replicaStateOf } from './replica-text.ts';
-import { type PagedEntry, scanOf } from './scan-pages.ts';
 import { checkWritable } from './validation/reserved-keys.ts';
 
 export const writeMs = 2000;
@@ -131,6 +117,7 @@ export class Database implements Db {
   readonly #requests: Requests;
   readonly #transactions: OptimisticTransactions;
   readonly #locks: LeasedLocks;
+  readonly #ranges: Ranges;
   readonly #engine: Engine;
   readonly #reads: MonotonicReads;
   readonly #options: DatabaseOptions;
@@ -146,6 +133,7 @@ export class Database implements Db {
     this.#reads = new MonotonicReads(this.#requests);
     this.#transactions = new OptimisticTransactions(this.#requests);
     this.#locks = new LeasedLocks(this.#requests, id);
+    this.#ranges = new Ranges(this.#requests, options.scanEntriesMax);
   }
 
   /**
@@ -161,9 +149,10 @@ export class Database implements Db {
     const bytes = checkValue(value);
     const { ifVersion, context } = conditionOf(key, options);
     checkWritable(key);
-    const ttlMs = checkTtl(options);
+    const { ttlMs, lease } = checkExpiry(key, options);
     const put = { kind: 'put', key, value: bytes, ifVersion, context } as const;
-    return this.#write(ttlMs === undefined ? put : { ...put, ttlMs }, options);
+    const expiry = lease ? { lease } : ttlMs === null ? { keepsTtl: true } : ttlMs > 0 && { ttlMs };
+    return this.#write(expiry ? { ...put, ...expiry } : put, options);
   }
 
   async get(key: string, options: ReadOptions = {}): Promise<ReadResult> {
@@ -188,14 +177,28 @@ export class Database implements Db {
     checkKey(key);
     checkWritable(key);
     checkDelta(delta);
-    const result = await this.#requests.run({ kind: 'increment', key, delta }, options, writeMs);
+    const ttlMs = checkTtl(options);
+    const operation = { kind: 'increment', key, delta, ...(ttlMs && { ttlMs }) } as const;
+    const result = await this.#requests.run(operation, options, writeMs);
     const { version, acks, via, number } = expectKind(result, 'written');
     this.#reads.seen.note(key, version);
     return { version, acks, via, value: number ?? Number.NaN };
   }
 
-  scan(options: ScanOptions = {}): AsyncGenerator<Entry, void, undefined> {
-    return scanOf(this.#scan(options));
+  scan(options: ScanOptions = {}): Entries {
+    return this.#ranges.scan(options);
+  }
+
+  count(options: ScanOptions = {}): Promise<number> {
+    return this.#ranges.count(options);
+  }
+
+  deleteRange(options: DeleteRangeOptions = {}): Promise<number> {
+    return this.#ranges.delete(options);
+  }
+
+  lease(options: LeaseOptions = {}): Promise<Lease> {
+    return beginKeyLease(this.#requests, this.#options.id, options);
   }
 
   /** Lets `read` scan one point in time (`readSnapshot`). This is for commands, and not part of `Db`. */
@@ -205,48 +208,8 @@ export class Database implements Db {
   ): Promise<string | null> {
     const name = `${this.#requests.platform.uniqueId()}/${++this.#snapshots}`;
     return readSnapshot(this.#requests, { ...options, name }, (fetchPinned) =>
-      read({ scan: (range = {}) => scanOf(this.#scan(range, fetchPinned)) }),
+      read({ scan: (range = {}) => this.#ranges.scan(range, fetchPinned) }),
     );
-  }
-
-  /** For commands too. A scan comes first, so that partitions without such keys get no log entry. */
-  async deleteRange(options: RangeOptions): Promise<void> {
-    const { before } = options;
-    const pages = await fetchFirstPages(await this.#prepareScan({ ...options, limit: 1 }));
-    const groups = pages.flatMap(({ group, entries, next }) => {
-      const first = entries[0]?.key ?? next;
-      return first === null || (before !== undefined && first >= before) ? [] : [group];
-    });
-    const limit = Math.min(this.#options.scanEntriesMax, deletedKeysMax);
-    await deleteInPartitions(this.#requests, groups, { ...options, limit });
-  }
-
-  async *#scan(options: ScanOptions, fetchPinned?: FetchPage): AsyncGenerator<PagedEntry[]> {
-    const merging = await this.#prepareScan(options, fetchPinned);
-    for await (const page of mergePartitions(merging)) yield page.map(toEntry);
-  }
-
-  async #prepareScan(options: ScanOptions, fetchPinned?: FetchPage): Promise<MergeOptions> {
-    const limit = checkLimit(options);
-    const { prefix = '', after = null, consistency = 'quorum', via, fence } = options;
-    if (after !== null) checkKey(after);
-    checkPrefix(prefix);
-    const groups = await this.#requests.allPartitions();
-    // For other scans, a node cannot answer for all partitions that it leads.
-    const isShared =
-      !fetchPinned && consistency === 'quorum' && via === undefined && fence === undefined;
-    const undecided = new Set<GroupId>();
-    return {
-      partitions: isShared
-        ? [...this.#requests.byLeader(groups).values()]
-        : groups.map((group) => [group]),
-      after,
-      limit,
-      pageEntriesMax: this.#options.scanEntriesMax,
-      fetchPage: (query) =>
-        fetchPinned?.(query, prefix) ?? this.#fetchPage(query, options, undecided),
-      nextTurn: () => new Promise((done) => this.#requests.platform.nextTurn(done)),
-    };
   }
 
   transaction<Result>(
@@ -445,19 +408,6 @@ export class Database implements Db {
     return { index: expectKind(result, 'administered').index };
   }
 
-  /** `undecided` has the partitions that this scan has already reported. */
-  async #fetchPage(query: PageQuery, options: ScanOptions, undecided: Set<GroupId>): Promise<Page> {
-    const { group } = query;
-    const operation: Operation = { kind: 'scan', prefix: options.prefix ?? '', ...query };
-    const msDefault = options.consistency === 'one' ? scanAtOneMs : readMs;
-    const page = expectKind(await this.#requests.run(operation, options, msDefault), 'scanned');
-    if (page.isUndecided && !undecided.has(group)) {
-      undecided.add(group);
-      options.onUndecided?.(group);
-    }
-    return page;
-  }
-
   async #fetchConflicts(group: GroupId, options: ConflictOptions): Promise<Conflict[]> {
     const conflicts: Conflict[] = [];
     for (let after: number | null = 0; after !== null;) {
@@ -523,25 +473,6 @@ function toHealthFacts(
     // The state of etcd comes from a read that needs a quorum.
     hasQuorum: known.isEtcd === true && known.control !== null,
   };
-}
-
-function toEntry(entry: ScanEntry): PagedEntry {
-  const { key, value, version } = entry;
-  const plain = { key, value, version, text: textOf(value) };
-  const hasMore = entry.siblings !== undefined || entry.expiresAt !== undefined;
-  return hasMore ? { ...plain, ...optionalReadFields(key, entry) } : plain;
-}
-
-/** The optional fields of a read result, which most keys do not have. */
-export function optionalReadFields(
-  key: string,
-  stored: Pick<Stored, 'value' | 'siblings' | 'expiresAt'>,
-): Pick<ReadResult, 'siblings' | 'expiresAt'> {
-  const { value, siblings = [] } = stored;
-  const expiry = expiryOf(stored);
-  return siblings.length === 0
-    ? expiry
-    : { ...expiry, siblings: [value, ...siblings].map((each) => withJson(key, ownValue(each))) };
 }
 
 /** The value is copied out of the received frame. */

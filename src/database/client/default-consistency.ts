@@ -33,12 +33,12 @@ export function chooseLevel(
   defaultLevel: Consistency,
   kind: ClusterKind,
   method: DataMethod,
-  { ifVersion, ttlMs, fence }: Partial<Record<keyof PutOptions, unknown>>,
+  { ifVersion, ttlMs, lease, fence }: Partial<Record<keyof PutOptions, unknown>>,
 ): Consistency {
   if (defaultLevel !== 'one') return can(kind, 'all') ? defaultLevel : 'quorum';
   // Only a counter can be incremented at `one`, and a client does not know which keys are counters.
-  if (method === 'incr' || (ifVersion ?? ttlMs ?? fence) !== undefined) return 'quorum';
-  const isRead = method === 'get' || method === 'scan';
+  if (method === 'incr' || (ifVersion ?? ttlMs ?? lease ?? fence) !== undefined) return 'quorum';
+  const isRead = method !== 'put' && method !== 'del';
   return can(kind, isRead ? 'reads at one' : 'writes at one') ? 'one' : 'quorum';
 }
 

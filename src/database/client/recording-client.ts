@@ -10,7 +10,10 @@ import { monotonicMs } from '../../foundation/real-time.ts';
 import type {
   BatchOperation,
   Db,
+  DeleteRangeOptions,
   Entry,
+  ExpiryOptions,
+  IncrementOptions,
   PutOptions,
   ReadOptions,
   ReadResult,
@@ -21,8 +24,9 @@ import type {
 } from './api.ts';
 import { textOf } from './dispatch/requests.ts';
 import { encodeIfValid } from './json-values.ts';
-import type { RangeDeleter } from './operations/range-deletes.ts';
+import { checkRangeDelete, deleteSingly } from './operations/range-deletes.ts';
 import type { OpenTransaction } from './operations/transaction-attempt.ts';
+import { withCursor } from './scan-pages.ts';
 
 /** What a call did to one key. Values are text; see `recordedValue`. */
 export interface KeyAccess {
@@ -70,7 +74,7 @@ export interface RecordedCall {
 export interface ScannedRange {
   readonly prefix: string;
   readonly after: string | null;
-  /** The last key, if the scan did not reach its end. */
+  /** The range ends below this key, which the scan may have returned too. */
   readonly upTo: string | null;
 }
 
@@ -115,24 +119,33 @@ interface RecorderOptions {
 }
 
 /** Calls of these methods are tracked even while recording is off, because it may start during the call. */
-const writingMethods: readonly PropertyKey[] = ['put', 'del', 'incr', 'batch', 'transaction'];
+const writingMethods: readonly PropertyKey[] = [
+  'put',
+  'del',
+  'incr',
+  'batch',
+  'transaction',
+  'deleteRange',
+];
 
-export function recordedDb(
-  db: Db & Partial<RangeDeleter>,
-  { client, write, isOn = () => true }: RecorderOptions,
-): Db {
+export function recordedDb(db: Db, { client, write, isOn = () => true }: RecorderOptions): Db {
   const begin: Begin = (f, options) => new CallRecord({ client, write, isOn, f, options });
-  const recorded = recordedMethods(db, begin);
-  return new Proxy(db, {
+  const deleteRange: Db['deleteRange'] = async (options = {}) => {
+    if (!isOn()) return deleteRangeUnrecorded(db, options, begin('write'));
+    // A recording needs the keys, so they are deleted one by one.
+    checkRangeDelete(options);
+    return deleteSingly(proxy, proxy.scan(options), options);
+  };
+  const recorded = { ...recordedMethods(db, begin), deleteRange };
+  const proxy: Db = new Proxy(db, {
     get(target, property) {
-      // A recording needs the keys, so without this method they are deleted one by one.
-      if (property === 'deleteRange') return isOn() ? undefined : trackedRangeDelete(db, begin);
       if (writingMethods.includes(property) || (Object.hasOwn(recorded, property) && isOn()))
         return recorded[property as keyof Db];
       const value: unknown = Reflect.get(target, property);
       return typeof value === 'function' ? value.bind(target) : value;
     },
   });
+  return proxy;
 }
 
 /** How long a client may take to notice that a recording has started or ended. */
@@ -249,10 +262,11 @@ type Begin = (f: RecordedCall['f'], options?: ReadOptions) => CallRecord;
 
 function recordedMethods(db: Db, begin: Begin): Partial<Db> {
   const write = (key: string, value: Value | null, options: PutOptions | undefined) => {
-    const { ifVersion, ttlMs } = options ?? {};
+    const { ifVersion } = options ?? {};
     // Convert the value only once, because the caller may reuse its buffer.
     let access: KeyAccess | undefined;
-    const accessOf = () => (access ??= { key, write: recordedValue(value), ifVersion, ttlMs });
+    const accessOf = () =>
+      (access ??= { key, write: recordedValue(value), ifVersion, ...expiryOf(options) });
     return (work: () => ReturnType<Db['put']>) =>
       begin('write', options)
         .send(() => [accessOf()])
@@ -268,12 +282,17 @@ function recordedMethods(db: Db, begin: Begin): Partial<Db> {
     del: (key, options) => write(key, null, options)(() => db.del(key, options)),
     incr: (key, delta = 1, options = {}) =>
       begin('incr', options)
-        .send(() => [{ key, delta }])
+        .send(() => [{ key, delta, ...expiryOfSum(options) }])
         .observe(
           () => db.incr(key, delta, options),
-          ({ value, version }) => [{ key, delta, write: String(value), version: version.index }],
+          ({ value, version }) => [
+            { key, delta, write: String(value), version: version.index, ...expiryOfSum(options) },
+          ],
         ),
-    scan: (options) => recordedScan(db, options, begin),
+    scan(options) {
+      const entries = db.scan(options);
+      return withCursor(recordedScan(entries, options, begin), entries);
+    },
     batch(operations, options) {
       let accesses: readonly KeyAccess[] | undefined;
       const asked = () =>
@@ -297,55 +316,76 @@ function recordedMethods(db: Db, begin: Begin): Partial<Db> {
 }
 
 /** If a recording starts during the delete, it cannot tell which keys were deleted when. */
-function trackedRangeDelete(
-  db: Partial<RangeDeleter>,
-  begin: Begin,
-): RangeDeleter['deleteRange'] | undefined {
-  const deleteRange = db.deleteRange?.bind(db);
-  if (deleteRange === undefined) return undefined;
-  return (options) => {
-    const record = begin('write');
-    const excluded = 'keys of a bulk delete that began before the recording';
-    const exclude = () =>
-      record.send(() => [{ key: options.prefix ?? '', isPrefix: true, excluded }]);
-    const onDeleted = (count: number) => {
-      exclude();
-      options.onDeleted(count);
-    };
-    return deleteRange({ ...options, onDeleted }).finally(exclude);
+function deleteRangeUnrecorded(
+  db: Db,
+  options: DeleteRangeOptions,
+  record: CallRecord,
+): Promise<number> {
+  const excluded = 'keys of a bulk delete that began before the recording';
+  const exclude = () =>
+    record.send(() => [{ key: options.prefix ?? '', isPrefix: true, excluded }]);
+  const onDeleted = (count: number) => {
+    exclude();
+    options.onDeleted?.(count);
   };
+  return db.deleteRange({ ...options, onDeleted }).finally(exclude);
 }
 
 /** Each entry is a read of its key, at some time since the scan began. */
 async function* recordedScan(
-  db: Db,
+  entries: AsyncIterable<Entry>,
   options: ScanOptions | undefined,
   begin: Begin,
 ): AsyncGenerator<Entry> {
   const scan = begin('read', options);
-  const { prefix = '', after = null, limit = Number.POSITIVE_INFINITY } = options ?? {};
-  let upTo: string | null = '';
+  const {
+    prefix = '',
+    after = null,
+    before = null,
+    limit = Number.POSITIVE_INFINITY,
+  } = options ?? {};
+  let last: string | null = '';
   let count = 0;
   try {
-    for await (const entry of db.scan(options)) {
+    for await (const entry of entries) {
       scan.addResult([readOf(entry.key, entry)]);
-      upTo = entry.key;
+      last = entry.key;
       count += 1;
       yield entry;
     }
-    if (count < limit) upTo = null;
+    if (count < limit) last = null;
   } finally {
-    if (upTo !== '' && options?.consistency !== 'one') scan.endScan({ prefix, after, upTo });
+    const range = options?.reverse
+      ? { after: last ?? after, upTo: before }
+      : { after, upTo: last ?? before };
+    if (last !== '' && options?.consistency !== 'one') scan.endScan({ prefix, ...range });
   }
+}
+
+function expiryOf({ ttlMs, lease }: ExpiryOptions = {}): Pick<KeyAccess, 'ttlMs' | 'excluded'> {
+  return lease === undefined ? { ttlMs } : { excluded: 'keys of a lease' };
+}
+
+/** A history cannot say that a TTL applies only if the key is missing. */
+function expiryOfSum(options: IncrementOptions | undefined): Pick<KeyAccess, 'excluded'> {
+  return options?.ttlMs === undefined ? {} : { excluded: 'keys that were incremented with a TTL' };
 }
 
 function accessOfBatch(operation: BatchOperation): readonly KeyAccess[] {
   if (typeof operation !== 'object' || operation === null || 'get' in operation) return [];
   if ('check' in operation) return [{ key: operation.check, ifVersion: operation.version }];
+  if ('incr' in operation)
+    return [
+      {
+        key: operation.incr,
+        delta: operation.by ?? 1,
+        excluded: 'keys that a batch has incremented',
+      },
+    ];
   const { ifVersion } = operation;
   if ('del' in operation) return [{ key: operation.del, write: null, ifVersion }];
-  const { put: key, value, ttlMs } = operation;
-  return [{ key, write: recordedValue(value), ttlMs, ifVersion }];
+  const { put: key, value } = operation;
+  return [{ key, write: recordedValue(value), ...expiryOf(operation), ifVersion }];
 }
 
 /** The last attempt is the one that counts. An attempt that writes is recorded before its commit is sent. */
@@ -431,7 +471,7 @@ class RecordedAttempt implements OpenTransaction {
     const sum = await this.#tx.incr(key, ...rest);
     // A put that was called in the meantime comes after the increment.
     if (this.#replacements.get(key) === replacements)
-      this.#noteWrite(key, String(sum), { ttlMs: 'keep' });
+      this.#noteWrite(key, String(sum), { ttlMs: 'keep' }, expiryOfSum(rest[1]));
     return sum;
   };
 
@@ -444,12 +484,24 @@ class RecordedAttempt implements OpenTransaction {
     this.#noteWrite(key, write, options);
   }
 
-  #noteWrite(key: string, write: string | null, options: TransactionPutOptions | undefined): void {
+  #noteWrite(
+    key: string,
+    write: string | null,
+    options: TransactionPutOptions | undefined,
+    given = expiryOf(options),
+  ): void {
     const before = this.#writes.get(key);
     const ttlMs = options?.ttlMs;
     const ifVersion = options?.ifVersion ?? before?.ifVersion;
     const isOwnTtl = ttlMs === 'keep' && before !== undefined;
-    this.#writes.set(key, { key, write, ifVersion, ttlMs: isOwnTtl ? before.ttlMs : ttlMs });
+    const excluded = given.excluded ?? before?.excluded;
+    this.#writes.set(key, {
+      key,
+      write,
+      ifVersion,
+      ttlMs: isOwnTtl ? before.ttlMs : ttlMs,
+      excluded,
+    });
   }
 }
 

@@ -1,7 +1,7 @@
 // A scan yields single entries to programs, and whole pages to the commands of dsys.
 
 import type { Pages } from '../../foundation/pages.ts';
-import type { Entry } from './api.ts';
+import type { Entries, Entry } from './api.ts';
 import { withJson } from './json-values.ts';
 
 /** Its value is a part of the received frame, so whoever keeps it keeps the whole frame in memory. */
@@ -11,10 +11,24 @@ type Source = AsyncGenerator<readonly PagedEntry[]>;
 
 const sources = new WeakMap<object, Source>();
 
-export function scanOf(pages: Source): AsyncGenerator<Entry, void, undefined> {
-  const scan = ownEntries(pages);
+/** An option for a second scan that reads the same state as the one with this cursor. */
+export const sameState = Symbol('cursor');
+
+export interface SameState {
+  readonly [sameState]?: string;
+}
+
+export function scanOf(pages: Source, origin: Pick<Entries, 'cursor'>): Entries {
+  const scan = withCursor(ownEntries(pages), origin);
   sources.set(scan, pages);
   return scan;
+}
+
+export function withCursor(
+  entries: AsyncIterable<Entry>,
+  origin: Pick<Entries, 'cursor'>,
+): Entries {
+  return Object.defineProperty(entries, 'cursor', { get: () => origin.cursor }) as Entries;
 }
 
 /** The generator that was passed to `scanOf`. */

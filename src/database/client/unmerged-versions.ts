@@ -4,13 +4,14 @@
 
 import type { Version } from '../../core/model/ids.ts';
 import { isObject } from '../../foundation/input/arguments.ts';
-import type { Db } from './api.ts';
+import type { Db, Entries, Entry } from './api.ts';
+import { withCursor } from './scan-pages.ts';
 import { wrapMethods } from './validation/checked-client.ts';
 
 export const unmergedIndex = -1;
 
 /** The methods that have the level `one`, with the position of their options. */
-export const optionsAt = { put: 2, get: 1, del: 1, incr: 2, scan: 0 } as const;
+export const optionsAt = { put: 2, get: 1, del: 1, incr: 2, scan: 0, count: 0 } as const;
 
 export type DataMethod = keyof typeof optionsAt;
 
@@ -24,27 +25,27 @@ interface Versioned {
 
 export function withUnmergedVersions(db: Db): Db {
   return wrapMethods(db, (method, name) => {
-    if (!isDataMethod(name)) return method;
+    if (!isDataMethod(name) || name === 'count') return method;
     const at = optionsAt[name];
     return (...args) => {
       const result = method(...args);
       const options = args[at];
       if (!isObject(options) || options.consistency !== 'one') return result;
       return name === 'scan'
-        ? markEach(result as AsyncIterable<Versioned>)
+        ? withCursor(markEach(result as Entries), result as Entries)
         : (result as Promise<Versioned>).then(mark);
     };
   });
 }
 
 /** Changes the result in place, because a copy would lack its method `json`. */
-function mark(result: Versioned): Versioned {
+function mark<Result extends Versioned>(result: Result): Result {
   const { version } = result;
   if (version?.index === 0)
     result.version = { ...version, index: unmergedIndex as Version['index'] };
   return result;
 }
 
-async function* markEach(entries: AsyncIterable<Versioned>): AsyncGenerator<Versioned> {
+async function* markEach(entries: Entries): AsyncGenerator<Entry> {
   for await (const entry of entries) yield mark(entry);
 }

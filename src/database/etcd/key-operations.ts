@@ -1,6 +1,7 @@
 // Reads and writes of single keys, scans, and transactions.
 
-import { logIndex, type NodeId, type Version } from '../../core/model/ids.ts';
+import { type LogIndex, logIndex, type NodeId, type Version } from '../../core/model/ids.ts';
+import { type Interval, intersect, intervalOf, isEmpty } from '../../core/model/key-intervals.ts';
 import type { RangeDelete } from '../../core/model/key-range.ts';
 import type {
   ReadOperation,
@@ -19,6 +20,7 @@ import {
   LeaseService,
   LeaseTimeToLiveRequest,
   RangeRequest,
+  RangeRequest_SortOrder,
   type RangeResponse,
 } from './rpc.ts';
 import { hasReason, refusal } from './rpc-failures.ts';
@@ -26,11 +28,13 @@ import type { EtcdCall, Servers } from './servers.ts';
 import { type Aborted, EtcdTransaction } from './txn.ts';
 import {
   bytesOf,
-  endOfPrefix,
   isReserved,
   keyText,
+  lockPrefix,
   missingAt,
+  rangeOf,
   rangeWithoutLocks,
+  revisionIn,
   versionOf,
 } from './values.ts';
 
@@ -67,7 +71,9 @@ export class KeyOperations {
     const transaction = new EtcdTransaction(this.#servers, call);
     if (ifVersion !== null) transaction.expect(key, ifVersion);
     if (operation.kind === 'delete') transaction.delete(key);
-    else if (operation.ttlMs === undefined) transaction.put(key, operation.value);
+    else if (operation.keepsTtl) return this.#putKeepingTtl(call, operation);
+    else if (operation.ttlMs === undefined)
+      transaction.put(key, operation.value, BigInt(operation.lease ?? 0));
     else await transaction.putFor(operation.ttlMs, key, operation.value);
     const done = await transaction.commit();
     if (done.why !== null) throw refusedBy(call, done);
@@ -75,7 +81,19 @@ export class KeyOperations {
     return { kind: 'written', version, acks: [], number: null, via };
   }
 
+  #putKeepingTtl(call: EtcdCall, { key, value, ifVersion }: Of<'put'>): Promise<Success> {
+    return this.#replace(call, key, (found, transaction) => {
+      if (ifVersion !== null && ifVersion !== Number(found?.modRevision ?? 0n))
+        throw refusal(call, 'condition-failed', { version: found ? versionOf(found) : null });
+      transaction.put(key, value, found?.lease);
+      return null;
+    });
+  }
+
   async deleteRange(call: EtcdCall, operation: RangeDelete): Promise<Success> {
+    // etcd has deleted the keys of a lease when it was revoked.
+    if (operation.lease)
+      return { kind: 'deleted', version: missingAt(undefined), count: 0, next: null };
     const { rest, ...range } = rangeWithoutLocks(operation);
     const page = await this.#page(call, { ...range, keysOnly: true }, deletedKeysMax);
     const { kvs, more } = textKeysOf(page);
@@ -88,19 +106,34 @@ export class KeyOperations {
     return { kind: 'deleted', version: done.version, count: done.deleted, next: more ? end : rest };
   }
 
-  /** Increments with compare-and-swap, and retries if another client changed the key in between. */
-  async increment(call: EtcdCall, { key, delta }: Of<'increment'>): Promise<Success> {
-    for (;;) {
-      const { found } = await this.#read(call, key);
+  increment(call: EtcdCall, { key, delta, ttlMs }: Of<'increment'>): Promise<Success> {
+    return this.#replace(call, key, async (found, transaction) => {
       const number = numberIn(found) + delta;
       if (!Number.isSafeInteger(number))
         throw refusal(call, 'not-a-number', {
           message: `the value of ${key} is not a whole number, or it or the sum is beyond ±(2^53 - 1)`,
         });
-      const done = await new EtcdTransaction(this.#servers, call)
-        .expect(key, logIndex(Number(found?.modRevision ?? 0n)))
-        .put(key, bytesOf(String(number)), found?.lease)
-        .commit();
+      const value = bytesOf(String(number));
+      if (found === undefined && ttlMs !== undefined) await transaction.putFor(ttlMs, key, value);
+      else transaction.put(key, value, found?.lease);
+      return number;
+    });
+  }
+
+  /** Compare-and-swap, again if another client changed the key in between. `write` returns the sum, if any. */
+  async #replace(
+    call: EtcdCall,
+    key: string,
+    write: (found: KeyValue | undefined, transaction: EtcdTransaction) => Promise<number> | null,
+  ): Promise<Success> {
+    for (;;) {
+      const { found } = await this.#read(call, key);
+      const transaction = new EtcdTransaction(this.#servers, call);
+      const number = await write(
+        found,
+        transaction.expect(key, logIndex(Number(found?.modRevision ?? 0n))),
+      );
+      const done = await transaction.commit();
       if (done.why === null)
         return { kind: 'written', version: done.version, acks: [], number, via: done.via };
       if (done.why.reason === 'fenced') throw refusedBy(call, done);
@@ -116,15 +149,26 @@ export class KeyOperations {
     return { kind: 'pinned', index: logIndex(Number(response.header?.revision)), holder: null };
   }
 
-  async scan(call: EtcdCall, { prefix, after, limit, pin }: Of<'scan'>): Promise<Success> {
-    const isInside = after !== null && Buffer.compare(bytesOf(after), bytesOf(prefix)) >= 0;
-    const first = isInside ? Buffer.concat([bytesOf(after), Buffer.of(0)]) : bytesOf(prefix);
+  async scan(call: EtcdCall, operation: Of<'scan'>): Promise<Success> {
+    const { limit, pin, asOf, reverse, counts } = operation;
+    const interval = intervalOf(operation);
     const range = {
-      key: first.length === 0 ? Buffer.of(0) : first,
-      rangeEnd: endOfPrefix(prefix),
-      revision: BigInt(pin?.index ?? 0),
+      ...rangeOf(interval),
+      sortOrder: reverse ? RangeRequest_SortOrder.DESCEND : RangeRequest_SortOrder.NONE,
+      countOnly: counts ?? false,
     };
-    const { kvs, more } = textKeysOf(await this.#page(call, range, limit));
+    let revision: number = pin?.index ?? asOf ?? 0;
+    const read = () => this.#page(call, { ...range, revision: BigInt(revision) }, limit);
+    const page = await read().catch((error: unknown) => {
+      if (asOf === undefined || !hasReason(error, /compacted/)) throw error;
+      revision = 0;
+      return read();
+    });
+    const index = revision > 0 ? logIndex(revision) : revisionIn(page.header);
+    const { kvs, more } = textKeysOf(page);
+    const count = counts && {
+      count: Number(page.count) - (await this.#countLocks(call, interval, index)),
+    };
     if (call.fence) {
       // A token is never issued twice, so a lock that is still held was also held while the page was read.
       const done = await new EtcdTransaction(this.#servers, call).commit();
@@ -146,7 +190,19 @@ export class KeyOperations {
       kind: 'scanned',
       entries,
       next: more && last ? keyText(last.key) : null,
+      ...count,
+      // Another member may not have reached the revision of a local read.
+      ...(call.consistency !== 'one' && { indexes: [index] }),
     };
+  }
+
+  async #countLocks(call: EtcdCall, within: Interval, index: LogIndex): Promise<number> {
+    const locks = intersect(within, intervalOf({ prefix: lockPrefix, after: null }));
+    if (isEmpty(locks)) return 0;
+    const revision = BigInt(call.consistency === 'one' ? 0 : index);
+    return Number(
+      (await this.#page(call, { ...rangeOf(locks), revision, countOnly: true }, 1)).count,
+    );
   }
 
   /** Reads one page of a scan, with fewer keys if their values are too large for one response. */
@@ -173,9 +229,9 @@ export class KeyOperations {
         if (version === null) transaction.read(key);
         else transaction.expect(key, version);
       }
-      for (const { key, value, ttlMs } of part.writes) {
+      for (const { key, value, ttlMs, lease = 0 } of part.writes) {
         if (value === null) transaction.delete(key);
-        else if (ttlMs === 0) transaction.put(key, value);
+        else if (ttlMs === 0) transaction.put(key, value, BigInt(lease));
         else if (ttlMs !== null) await transaction.putFor(ttlMs, key, value);
         else {
           // Keep the key's lease, and thus its TTL, on the condition that nobody changes the key in the
@@ -206,6 +262,7 @@ export class KeyOperations {
       outcome: 'committed',
       why: null,
       values: await Promise.all(values),
+      written: parts.map(({ group }) => ({ group, index: done.version.index })),
     };
   }
 

@@ -2,7 +2,7 @@
 // its creation is the token. Fences compare it (txn.ts).
 
 import { type LogIndex, logIndex } from '../../core/model/ids.ts';
-import type { LockHolder, LockOperation, LockStatus } from '../../core/model/operation.ts';
+import type { LockHolder, LockOperation, LockStatus } from '../../core/model/lock-operation.ts';
 import { jsonObjectIn } from '../../foundation/atomic-files.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
 import type { Success } from '../client/dispatch/call.ts';

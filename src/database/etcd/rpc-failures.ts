@@ -2,8 +2,8 @@
 
 import type { Refusal } from '../../core/model/operation.ts';
 import { advice, DsysError, dsys, type ErrorCode } from '../../foundation/errors.ts';
-import { type Call, mayHaveEffect } from '../client/dispatch/call.ts';
-import { outcomeUnknown, refused, verbOf } from '../client/dispatch/failures.ts';
+import { type Call, isWrite, mayHaveEffect } from '../client/dispatch/call.ts';
+import { leaseLost, outcomeUnknown, refused, verbOf } from '../client/dispatch/failures.ts';
 import type { RpcError } from './rpc-connection.ts';
 import { lockPrefix } from './values.ts';
 
@@ -83,6 +83,7 @@ export function failureOf({ kind, message }: RpcError, call: Call, at: string): 
         code: code ?? 'protocol-mismatch',
         message: `${verb}: etcd at ${at} refused: ${message}`,
         hint: lockPermissionHint(call, message) ?? hint ?? 'see the log of the etcd server',
+        ...(code === 'lock-lost' && isWrite(call) && leaseLost),
         details,
       });
     }

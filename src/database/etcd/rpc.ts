@@ -32,9 +32,19 @@ export interface RangeRequest {
   rangeEnd: Buffer;
   limit: bigint;
   revision: bigint;
+  sortOrder: RangeRequest_SortOrder;
   serializable: boolean;
   keysOnly: boolean;
   countOnly: boolean;
+}
+
+export const RangeRequest_SortOrder = { NONE: 0, DESCEND: 2 } as const;
+
+export type RangeRequest_SortOrder = typeof RangeRequest_SortOrder[keyof typeof RangeRequest_SortOrder];
+
+export namespace RangeRequest_SortOrder {
+  export type NONE = typeof RangeRequest_SortOrder.NONE;
+  export type DESCEND = typeof RangeRequest_SortOrder.DESCEND;
 }
 
 export interface RangeResponse {
@@ -466,6 +476,7 @@ function createBaseRangeRequest(): RangeRequest {
     rangeEnd: Buffer.alloc(0),
     limit: 0n,
     revision: 0n,
+    sortOrder: 0,
     serializable: false,
     keysOnly: false,
     countOnly: false,
@@ -491,6 +502,9 @@ export const RangeRequest: MessageFns<RangeRequest> = {
         throw new globalThis.Error("value provided for field message.revision of type int64 too large");
       }
       writer.uint32(32).int64(message.revision);
+    }
+    if (message.sortOrder !== 0) {
+      writer.uint32(40).int32(message.sortOrder);
     }
     if (message.serializable !== false) {
       writer.uint32(56).bool(message.serializable);
@@ -549,6 +563,14 @@ export const RangeRequest: MessageFns<RangeRequest> = {
             message.revision = reader.int64() as bigint;
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.sortOrder = reader.int32() as any;
+            continue;
+          }
           case 7: {
             if (tag !== 56) {
               break;
@@ -594,6 +616,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
     message.rangeEnd = object.rangeEnd ?? Buffer.alloc(0);
     message.limit = (object.limit !== undefined && object.limit !== null) ? BigInt(object.limit) : 0n;
     message.revision = (object.revision !== undefined && object.revision !== null) ? BigInt(object.revision) : 0n;
+    message.sortOrder = object.sortOrder ?? 0;
     message.serializable = object.serializable ?? false;
     message.keysOnly = object.keysOnly ?? false;
     message.countOnly = object.countOnly ?? false;

@@ -8,6 +8,7 @@ import {
   type Version,
   zeroTimestamp,
 } from '../../core/model/ids.ts';
+import { contains, type Interval, intervalOf } from '../../core/model/key-intervals.ts';
 import type { KeyRange } from '../../core/model/key-range.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { textOf } from '../client/dispatch/requests.ts';
@@ -50,15 +51,19 @@ export function endOfPrefix(prefix: string): Buffer {
   return end;
 }
 
+/** A zero byte stands for the first key. As an end, it stands for the end of all keys, not for an empty range. */
+export function rangeOf({ from, before }: Interval): { key: Buffer; rangeEnd: Buffer } {
+  if (before === '\0') return { key: Buffer.of(1), rangeEnd: Buffer.of(1) };
+  return { key: bytesOf(from || '\0'), rangeEnd: bytesOf(before ?? '\0') };
+}
+
 /** The first part of a range that cannot contain locks, and the key at which the rest begins, if any. */
-export function rangeWithoutLocks({ prefix, from, before }: KeyRange) {
-  const key = isReserved(from) ? lockRange.rangeEnd : bytesOf(from || '\0');
-  const hasLocks =
-    from < lockPrefix && lockPrefix.startsWith(prefix) && (before === null || before > lockPrefix);
-  if (hasLocks) return { key, rangeEnd: lockRange.key, rest: lockPrefix };
-  const end = endOfPrefix(prefix);
-  const isCut = before !== null && (prefix === '' || bytesOf(before).compare(end) < 0);
-  return { key, rangeEnd: isCut ? bytesOf(before) : end, rest: null };
+export function rangeWithoutLocks(range: KeyRange) {
+  const interval = intervalOf(range);
+  if (isReserved(interval.from))
+    return { ...rangeOf(interval), key: lockRange.rangeEnd, rest: null };
+  if (!contains(interval, lockPrefix)) return { ...rangeOf(interval), rest: null };
+  return { ...rangeOf({ ...interval, before: lockPrefix }), rest: lockPrefix };
 }
 
 /** The version of a missing key. It has index 0, but still shows the revision of the response. */

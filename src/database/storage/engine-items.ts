@@ -5,6 +5,7 @@ import type { ItemRow, StoredItems } from '../../core/model/applied-state.ts';
 import { assert } from '../../core/model/assert.ts';
 import { firstWhere } from '../../core/model/binary-search.ts';
 import { type GroupId, groupId } from '../../core/model/ids.ts';
+import { type Interval, locate } from '../../core/model/key-intervals.ts';
 import type { Span } from '../../foundation/wire/msgpack.ts';
 import { decodeRow, itemKeySpan } from '../../foundation/wire/state-row.ts';
 import { crc32c, type DigestValue, type GroupDigest, type UndecodedItems } from './block.ts';
@@ -69,12 +70,15 @@ export class EngineItems implements StoredItems, UndecodedItems {
     return rows;
   }
 
-  keysFrom(start: string, count: number): readonly string[] | null {
+  keysIn(interval: Interval, count: number, isReversed = false): readonly string[] {
     const pack = this.#pack;
-    const first = pack.seek(start);
-    if (first === null) return null;
+    const [start, end] = locate(
+      { length: pack.length, at: (number) => pack.key(number) },
+      interval,
+    );
     const keys: string[] = [];
-    for (let number = first; number < pack.length && keys.length < count; number++) {
+    for (let step = 0; step < end - start && keys.length < count; step++) {
+      const number = isReversed ? end - 1 - step : start + step;
       if (!this.#hasFlag(number, taken) && !isTombstone(pack.value(number)))
         keys.push(pack.key(number));
     }
@@ -140,7 +144,6 @@ class ItemPack {
   readonly #starts: number[] = [];
   readonly #ends: number[] = [];
   #lastKey: Span | null = null;
-  #isInScanOrder = true;
   /** The row after the one that was found last. Scans and range deletes ask for the keys in order. */
   #next = 0;
 
@@ -151,10 +154,8 @@ class ItemPack {
   /** Returns the size of the key. Throws unless it is an item row with a higher key than the previous one. */
   add({ memory, start, end }: Span): number {
     const key = itemKeySpan(memory, start + valueHeadBytes);
-    if (this.#lastKey !== null) {
-      if (compare(this.#lastKey, key) >= 0) throw new Error('the rows are not sorted');
-      if (isReversedInUtf16(this.#lastKey, key)) this.#isInScanOrder = false;
-    }
+    if (this.#lastKey !== null && compare(this.#lastKey, key) >= 0)
+      throw new Error('the rows are not sorted');
     this.#lastKey = key;
     this.#memory.push(memory);
     this.#starts.push(start);
@@ -174,13 +175,6 @@ class ItemPack {
     if (!isAt(number)) return null;
     this.#next = number + 1;
     return number;
-  }
-
-  /** Returns the row with which a scan from `start` begins, or null if it needs another order. */
-  seek(start: string): number | null {
-    if (!this.#isInScanOrder) return null;
-    const keys = { length: this.length, at: (number: number) => this.key(number) };
-    return firstWhere(keys, (key) => key >= start);
   }
 
   key(number: number): string {
@@ -209,15 +203,6 @@ class ItemPack {
 function compare(a: Span, b: Span): number {
   const at = commonLength(a, b);
   return byteAt(a, at) - byteAt(b, at);
-}
-
-/**
- * Scans compare UTF-16 code units. That differs from the order of the bytes only where a character from
- * U+E000 to U+FFFF (first byte EE or EF) meets one above U+FFFF (F0 or more).
- */
-function isReversedInUtf16(lower: Span, higher: Span): boolean {
-  const at = commonLength(lower, higher);
-  return byteAt(higher, at) >= 0xf0 && [0xee, 0xef].includes(byteAt(lower, at));
 }
 
 function commonLength(a: Span, b: Span): number {

@@ -5,10 +5,10 @@
 import { constants } from 'node:fs';
 import { copyFile, mkdir, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { contains } from '../../core/data/ranges.ts';
 import type { ItemRow } from '../../core/model/applied-state.ts';
 import { assert } from '../../core/model/assert.ts';
 import { type GroupId, nodeId } from '../../core/model/ids.ts';
+import { contains, intervalOf, sortKeys } from '../../core/model/key-intervals.ts';
 import type { KeyRange } from '../../core/model/key-range.ts';
 import { GroupReplay, LogReplay } from '../../core/model/records.ts';
 import { listDeletedRanges, type SurvivingReplica } from '../../core/rescue/partition.ts';
@@ -124,9 +124,10 @@ export class Survivor {
   async #listKeys(group: GroupId, ranges: readonly KeyRange[]): Promise<string[]> {
     const keys: string[] = [];
     if (ranges.length === 0) return keys;
+    const intervals = ranges.map(intervalOf);
     for await (const rows of this.items(group))
-      for (const { key } of rows) if (ranges.some((range) => contains(range, key))) keys.push(key);
-    return keys.sort();
+      for (const { key } of rows) if (intervals.some((each) => contains(each, key))) keys.push(key);
+    return sortKeys(keys);
   }
 
   async #addReplica(group: GroupId, replay: LogReplay, { groups }: EngineRows): Promise<void> {

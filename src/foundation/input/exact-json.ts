@@ -34,6 +34,22 @@ export function parseJsonAsTexts(text: string): unknown {
   );
 }
 
+/** TypeScript does not know these parts of ES2026 yet. */
+const json = JSON as unknown as {
+  parse(
+    text: string,
+    revive: (key: string, value: unknown, context: { source: string }) => unknown,
+  ): unknown;
+  rawJSON(text: string): unknown;
+};
+
+/** Like JSON.parse, but a number that would be written differently becomes raw JSON with its digits. */
+export function parseKeepingDigits(text: string): unknown {
+  return json.parse(text, (_, value, { source }) =>
+    typeof value === 'number' && String(value) !== source ? json.rawJSON(source) : value,
+  );
+}
+
 /** Converts the text to a number. An integer whose digits would change in the conversion stays a string. */
 export function numberOrDigits(written: string): number | string {
   const value = Number(written);

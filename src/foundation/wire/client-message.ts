@@ -3,6 +3,7 @@
 import type { VersionVector } from '../../core/model/ids.ts';
 import type { DeletedRange, RangeDelete } from '../../core/model/key-range.ts';
 import { limits } from '../../core/model/limits.ts';
+import type { LockStatus } from '../../core/model/lock-operation.ts';
 import type {
   Change,
   ClientSeal,
@@ -10,9 +11,7 @@ import type {
   ConflictingWrite,
   GroupChangeList,
   GroupPage,
-  LockStatus,
   Operation,
-  PinRef,
   Records,
   Refusal,
   Reply,
@@ -24,6 +23,7 @@ import type {
 } from '../../core/model/operation.ts';
 import type { PackedEntries } from '../../core/model/packed-row.ts';
 import type { Excerpt, LoggedEntry, ReplicaView, Write } from '../../core/model/replica-view.ts';
+import type { PinRef } from '../../core/model/scan-operation.ts';
 import type {
   GroupStatus,
   NodeStatus,
@@ -31,7 +31,7 @@ import type {
   PeerStatus,
   ReplicaHash,
 } from '../../core/model/status.ts';
-import type { GroupPart } from '../../core/model/transaction.ts';
+import type { GroupPart, WrittenPart } from '../../core/model/transaction.ts';
 import { malformed } from './msgpack.ts';
 import {
   abortCause,
@@ -91,6 +91,8 @@ import {
 /** Unlike a key, a prefix may be empty. */
 const keyPrefix = text(limits.keyBytesMax);
 const pinName = text(256);
+const ttlMs = optional(whole(1, limits.ttlMsMax));
+const someIndexes = optional(list(index, groupsMax));
 
 const writesWith = (
   value: Schema<Uint8Array>,
@@ -103,11 +105,13 @@ const writesWith = (
       value,
       ifVersion: nullable(index),
       context: nullable(context),
-      ttlMs: optional(whole(1, limits.ttlMsMax)),
+      ttlMs,
+      keepsTtl: optional(flag),
+      lease: optional(index),
     },
   ],
   delete: [2, { key, ifVersion: nullable(index), context: nullable(context) }],
-  increment: [3, { key, delta: integer }],
+  increment: [3, { key, delta: integer, ttlMs }],
   'delete-range': [
     26,
     {
@@ -116,6 +120,7 @@ const writesWith = (
       from: keyPrefix,
       before: nullable(keyPrefix),
       limit: whole(1, limits.scanEntriesMax),
+      lease: optional(index),
     },
   ],
 });
@@ -140,6 +145,10 @@ export const operation = union<Operation>({
       pin: optional(struct<PinRef>({ name: pinName, index })),
       others: someGroups,
       packs: optional(flag),
+      before: optional(keyPrefix),
+      reverse: optional(flag),
+      counts: optional(flag),
+      asOf: optional(index),
     },
   ],
   status: [6, {}],
@@ -151,7 +160,13 @@ export const operation = union<Operation>({
   configure: [12, { replicationFactor: nullable(count), deadNodeTimeoutMs: nullable(count) }],
   'hand-in': [13, { write: tentativeWrite }],
   conflicts: [14, { group, after: count }],
-  transact: [15, { parts: list(struct<GroupPart>({ group, part: part(copiedValue) }), groupsMax) }],
+  transact: [
+    15,
+    {
+      parts: list(struct<GroupPart>({ group, part: part(copiedValue) }), groupsMax),
+      awaitsVersions: optional(flag),
+    },
+  ],
   watch: [
     16,
     {
@@ -160,7 +175,8 @@ export const operation = union<Operation>({
       text: keyPrefix,
       after: nullable(index),
       others: someGroups,
-      afters: optional(list(index, groupsMax)),
+      afters: someIndexes,
+      known: someIndexes,
     },
   ],
   'lease-begin': [17, { ttlMs: count, client: clientName }],
@@ -192,6 +208,7 @@ export const request = struct<Request>({
   forward: withDefault(flag, false),
   fence: optional(fence),
   seal: optional(struct<ClientSeal>({ publicKey: bytes(32), signature: bytes(64) })),
+  seen: optional(timestamp),
 });
 
 /** Requests that the nodes of a PBFT cluster execute together. */
@@ -398,11 +415,15 @@ export const result = union<Result>({
       ...page,
       isUndecided: optional(flag),
       isPinned: optional(flag),
-      others: optional(list(struct<GroupPage>({ group, ...page }), groupsMax)),
+      others: optional(
+        list(struct<GroupPage>({ group, ...page, count: optional(count) }), groupsMax),
+      ),
       unserved: someGroups,
       packed: optional(
         struct<PackedEntries>({ keys: list(key, listMax), rows: bytes(limits.frameBytesMax) }),
       ),
+      count: optional(count),
+      indexes: someIndexes,
     },
   ],
   status: [4, { status: nodeStatus }],
@@ -415,7 +436,13 @@ export const result = union<Result>({
   conflicts: [11, { conflicts: list(conflict, listMax), next: nullable(count) }],
   transacted: [
     12,
-    { txn: text(256), outcome, why: nullable(abortCause), values: list(readValue, listMax) },
+    {
+      txn: text(256),
+      outcome,
+      why: nullable(abortCause),
+      values: list(readValue, listMax),
+      written: optional(list(struct<WrittenPart>({ group, index }), groupsMax)),
+    },
   ],
   changes: [
     13,
@@ -434,4 +461,4 @@ export const result = union<Result>({
   deleted: [20, deletedRange],
 });
 
-export const reply = struct<Reply>({ id: count, result });
+export const reply = struct<Reply>({ id: count, result, time: optional(timestamp) });

@@ -85,8 +85,21 @@ export const command = union<Command>({
   ],
   'feature-level-raised': [11, { level: featureLevel }],
   prepare: [12, { txn: session, anchor: group, part: loggedPart, wallMs: count, hlc: timestamp }],
-  resolve: [13, { txn: session, anchor: group, outcome, hlc: timestamp }],
-  commit: [14, { txn: session, part: loggedPart, others: groups, wallMs: count, hlc: timestamp }],
+  resolve: [
+    13,
+    { txn: session, anchor: group, outcome, hlc: timestamp, committedAt: optional(timestamp) },
+  ],
+  commit: [
+    14,
+    {
+      txn: session,
+      part: loggedPart,
+      others: groups,
+      wallMs: count,
+      hlc: timestamp,
+      sharesTime: optional(flag),
+    },
+  ],
   abort: [15, { txn: session, why: abortCause, hlc: timestamp }],
   forget: [16, { txns: list(session, listMax) }],
   raise: [17, { fence }],

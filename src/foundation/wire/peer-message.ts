@@ -39,6 +39,7 @@ import {
   struct,
   tentativeWrite,
   term,
+  timestamp,
   union,
   whole,
   withDefault,
@@ -125,8 +126,8 @@ const raftMessage = refined(
 const transactionMessage = union<TransactionMessage>({
   prepare: [1, { txn: session, anchor: group, part: part(copiedValue) }],
   voted: [2, { txn: session, group, no: nullable(abortCause), values: list(readValue, listMax) }],
-  resolve: [3, { txn: session, anchor: group, outcome }],
-  resolved: [4, { txn: session, group }],
+  resolve: [3, { txn: session, anchor: group, outcome, committedAt: optional(timestamp) }],
+  resolved: [4, { txn: session, group, index: optional(index) }],
   ask: [5, { txn: session, group }],
 });
 
@@ -170,7 +171,10 @@ export const peerMessage = union<PeerMessage>({
   'ask-release': [12, { group, pending: list(dot, listMax) }],
   released: [13, { group, merged: list(dot, listMax), released: flag }],
   'report-released': [14, { node, groups, epoch: withDefault(count, 0) }],
-  transaction: [15, { group, message: transactionMessage, isRelayed: flag }],
+  transaction: [
+    15,
+    { group, message: transactionMessage, isRelayed: flag, time: optional(timestamp) },
+  ],
   pbft: [16, { message: pbftMessage }],
   confirm: [17, confirmation],
   confirmed: [18, confirmation],

@@ -30,7 +30,8 @@ import {
   type VersionVector,
 } from '../../core/model/ids.ts';
 import { limits, utf8Length } from '../../core/model/limits.ts';
-import type { LockHolder, SessionRef, TentativeWrite } from '../../core/model/operation.ts';
+import type { LockHolder } from '../../core/model/lock-operation.ts';
+import type { SessionRef, TentativeWrite } from '../../core/model/operation.ts';
 import type {
   AbortCause,
   Fence,
@@ -441,6 +442,7 @@ export const part = (value: Schema<Uint8Array>): Schema<Part> =>
         value: nullable(value),
         ttlMs: nullable(whole(0, limits.ttlMsMax)),
         expiresAt: optional(count),
+        lease: optional(index),
       }),
       keysMax,
     ),

@@ -8,9 +8,11 @@
 // before the head that refers to them, so a failed attempt leaves only garbage (garbage.ts).
 
 import { randomBytes } from 'node:crypto';
-import type { Db, Entry, ScanOptions } from '../../database/client/api.ts';
-import { type PagedEntry, pagesOf, scanOf } from '../../database/client/scan-pages.ts';
+import { precedes } from '../../core/model/key-intervals.ts';
+import type { Db, Entries, RangeOptions, ScanOptions } from '../../database/client/api.ts';
+import { type PagedEntry, pagesOf, sameState, scanOf } from '../../database/client/scan-pages.ts';
 import { internalPrefix } from '../../database/client/validation/reserved-keys.ts';
+import { ifPossible } from '../../foundation/if-possible.ts';
 import type { Effect } from '../collections/collection.ts';
 import type { LogHead } from './encoding.ts';
 import { latin1, pack, unpack } from './packing.ts';
@@ -124,26 +126,49 @@ export async function chainOf(
   return { segments: segments.reverse(), start };
 }
 
+/** The two parts of a range that lie around the internal keys, or the range itself if it cannot have any. */
+export function listVisibleRanges<Options extends RangeOptions>(options: Options): Options[] {
+  const { prefix = '', after, before } = options;
+  if (isInternal(prefix) || !internalPrefix.startsWith(prefix)) return [options];
+  const isLow = before !== undefined && precedes(before, internalPrefix);
+  const isHigh = after !== undefined && precedes(afterInternalKeys, after);
+  return [
+    { ...options, before: isLow ? before : internalPrefix },
+    { ...options, after: isHigh ? after : afterInternalKeys },
+  ];
+}
+
 /** A scan without the internal keys, unless its prefix asks for them. */
-export function scanVisible(
-  db: Pick<Db, 'scan'>,
-  options: ScanOptions = {},
-): AsyncGenerator<Entry> {
-  return scanOf(visiblePages(db, options));
+export function scanVisible(db: Pick<Db, 'scan'>, options: ScanOptions = {}): Entries {
+  const scans = [db.scan(options)];
+  return scanOf(visiblePages(db, options, scans), {
+    /** Throws if any of the scans has none. */
+    get cursor() {
+      return scans.map(({ cursor }) => cursor)[0] ?? '';
+    },
+  });
 }
 
 async function* visiblePages(
   db: Pick<Db, 'scan'>,
   options: ScanOptions,
+  scans: Entries[],
 ): AsyncGenerator<readonly PagedEntry[]> {
+  const [first] = scans as [Entries];
   const { prefix = '', limit = Number.POSITIVE_INFINITY } = options;
   let count = 0;
-  for await (const page of pagesOf(db.scan(options))) {
+  for await (const page of pagesOf(first)) {
     const end = isInternal(prefix) ? -1 : page.findIndex(({ key }) => isInternal(key));
     if (end >= 0) {
       yield page.slice(0, end);
-      const rest = { ...options, after: afterInternalKeys, limit: limit - count - end };
-      return yield* pagesOf(db.scan(rest));
+      const cursor = ifPossible(() => first.cursor);
+      const rest = db.scan({
+        ...listVisibleRanges(options).at(options.reverse ? 0 : -1),
+        limit: limit - count - end,
+        ...(cursor !== null && { [sameState]: cursor }),
+      });
+      scans.push(rest);
+      return yield* pagesOf(rest);
     }
     count += page.length;
     yield page;

@@ -50,7 +50,7 @@ export interface ResponseStream {
   /** Aborts when the caller has disconnected. */
   readonly signal: AbortSignal;
   /** Sends the headers, unless they were already sent. */
-  begin(): void;
+  begin(headers?: Readonly<Record<string, string>>): void;
   write(data: string | Uint8Array): void;
   /** Resolves when the caller can take more, or has been disconnected because it stopped reading. */
   drained(): Promise<void>;

@@ -126,6 +126,28 @@ export function parseTtl(text: string): number {
   return parseDurationUpTo(text, limits.ttlMsMax);
 }
 
+export function parseTtlOrKeep(text: string): number | 'keep' {
+  return text.toLowerCase() === 'keep' ? 'keep' : parseTtl(text);
+}
+
+export function parseLease(text: string): number {
+  return parseWhole(text, { min: 1, max: Number.MAX_SAFE_INTEGER });
+}
+
+export const boundFlags = {
+  after: Flags.string({ description: 'only keys after this one', helpValue: 'KEY' }),
+  before: Flags.string({ description: 'only keys before this one', helpValue: 'KEY' }),
+};
+
+/** The options of the library for the flags that select a range. */
+export function rangeOf({
+  prefix,
+  after,
+  before,
+}: Partial<Record<'prefix' | 'after' | 'before', string | undefined>>) {
+  return { ...(prefix && { prefix }), ...(after && { after }), ...(before && { before }) };
+}
+
 /** Parses --context as JSON. The client library validates its entries. */
 export function parseContext(text: string): VersionVector {
   const context = jsonObjectIn(text);
@@ -162,8 +184,8 @@ async function findDefaultLevel(
   const { kindOf, openCluster } = await import('../../cluster/cluster.ts');
   // If the cluster cannot be opened, the command reports that itself.
   const kind = await openCluster(flags.name).then(kindOf, ignoreFailure);
-  const { 'if-version': ifVersion, ttl: ttlMs, fence } = flags;
-  return chooseLevel(level, kind ?? 'raft', method, { ifVersion, ttlMs, fence });
+  const { 'if-version': ifVersion, ttl: ttlMs, fence, hold, lease = hold } = flags;
+  return chooseLevel(level, kind ?? 'raft', method, { ifVersion, ttlMs, lease, fence });
 }
 
 export const keyArgument = Args.string({

@@ -5,6 +5,7 @@ import { loneSurrogate } from '../../database/client/dispatch/requests.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { argumentError, type DsysError, usageError } from '../../foundation/errors.ts';
 import { isObject } from '../../foundation/input/arguments.ts';
+import { parseJsonAsTexts, parseKeepingDigits } from '../../foundation/input/exact-json.ts';
 import { type Field, readManifest } from '../terminal/manifest.ts';
 
 export interface Endpoint {
@@ -45,10 +46,10 @@ export const streams = ['watch', 'logs', 'lock', 'elect'];
 const allowedFlags = [
   'after after-bytes allow-negative allow-other-users allow-unwritten bandwidth base-port before',
   'behind bug canary candidate check clients conflicts connections consensus consistency',
-  'containing context dead-node-timeout del direction dry-run duration engine exit-code faults',
-  'fence follow for force from get half-open how if-version initial isolation jitter key keyed',
-  'keys kind label leaders levels limit lose lose-unsynced memory mermaid model nodes one-way op',
-  'operation partitions port prefix put rate redis replicas replication reset seed settle signal',
+  'containing context count dead-node-timeout del direction dry-run duration engine exit-code faults',
+  'fence follow for force from get half-open hold how if-version initial isolation jitter key keyed',
+  'keys kind label leaders lease levels limit lose lose-unsynced memory mermaid model nodes one-way op',
+  'operation partitions port prefix put rate redis replicas replication reset reverse seed settle signal',
   'slice stop tail target timeout times ttl value-bytes verbose via view wait wait-healthy',
   'window yes zones',
 ].flatMap((line) => line.split(' '));
@@ -60,6 +61,7 @@ export function readEndpoints(): ReadonlyMap<string, Endpoint> {
     .map(({ id: verb, summary, args, flags }) => {
       const fields = [
         ...named(args).filter(({ name }) => !withheldArguments.includes(name)),
+        ...(verb === 'txn' ? [stepsField] : []),
         ...named(flags).filter(({ name }) => allowedFlags.includes(name)),
       ];
       return {
@@ -80,6 +82,19 @@ function named(fields: Record<string, Field>): readonly Field[] {
 const value: Field = { name: 'value', required: true, description: 'text of at most 1 MiB' };
 const isValue = (verb: string, { name }: Field): boolean => verb === 'put' && name === 'value';
 
+/** The server passes this list on as JSON text (`parseBody`). */
+export const stepsField: Field = {
+  name: 'steps',
+  description: 'the operations of db.batch, in place of the other steps',
+};
+
+/** Numbers become the text that they are written as, except in the steps of a transaction. */
+export function parseBody(text: string): unknown {
+  const fields = parseJsonAsTexts(text);
+  if (!isObject(fields) || !('steps' in fields)) return fields;
+  return { ...fields, steps: JSON.stringify((parseKeepingDigits(text) as typeof fields).steps) };
+}
+
 const seeDescription = 'see /openapi.json';
 
 /** The longest command line, which is below the limit of every system. */
@@ -97,7 +112,12 @@ export function commandLineOf(endpoint: Endpoint, given: unknown = {}): CommandL
     const texts = found.get(field) ?? textsOf(field, field.default);
     if (texts[0] !== undefined) args[field.name] = field.multiple ? texts : texts[0];
   }
-  return { verb, flags, args, isStream: streams.includes(verb) || flags.includes('--follow') };
+  return {
+    verb,
+    flags,
+    args,
+    isStream: streams.includes(verb) || flags.some((flag) => ['--follow', '--hold'].includes(flag)),
+  };
 }
 
 /** Returns the texts of each given field. Throws if one is unknown, blank, missing or not valid text. */
@@ -117,8 +137,8 @@ export function readFields(
     found.set(field, texts);
     if (texts.some((text) => loneSurrogate.test(text)))
       throw usage(`${field.name} contains half a Unicode character`, 'send valid text');
-    // `put` runs in the server, so its value never becomes an argument of a process.
-    if (field === value) continue;
+    // `put` and `txn` run in the server, so these never become arguments of a process.
+    if (field === value || field === stepsField) continue;
     for (const text of texts) {
       bytes += Buffer.byteLength(text) + (field.type === undefined ? 0 : field.name.length);
       if (bytes > lineBytesMax || text.includes('\0')) throw unfitForCommandLine();

@@ -186,9 +186,9 @@ export class Gateway {
   }
 }
 
-/** `del --prefix` may take long and may ask for confirmation, so it needs a process of its own. */
+/** The delete of a range may take long and may ask for confirmation, so it needs a process of its own. */
 function isData({ verb, flags }: CommandLine): boolean {
-  const isBulk = verb === 'del' && flags.some((flag) => flag.startsWith('--prefix='));
+  const isBulk = verb === 'del' && flags.some((flag) => /^--(prefix|after|before)=/.test(flag));
   return dataVerbs.includes(verb) && !isBulk;
 }
 

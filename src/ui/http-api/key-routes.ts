@@ -7,7 +7,7 @@ import type { ReadResult } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { parseDuration } from '../../foundation/units.ts';
 import { deleteKey, presentRead, putKey, readKey, type WriteFlags } from '../cli/cluster/data.ts';
-import { levels, parseContext, parseFence, parseTtl } from '../cli/flags.ts';
+import { levels, parseContext, parseFence, parseLease, parseTtlOrKeep } from '../cli/flags.ts';
 import { withFlagNames } from '../cli/usage-error.ts';
 import { asDsysError } from '../terminal/error-text.ts';
 import { type Endpoint, readFields, unknown, usage } from './endpoints.ts';
@@ -41,7 +41,8 @@ const parsers: Readonly<Record<string, (text: string) => unknown>> = {
   consistency: parseLevel,
   via: String,
   timeout: parseDuration,
-  ttl: parseTtl,
+  ttl: parseTtlOrKeep,
+  lease: parseLease,
   fence: parseFence,
   context: parseContext,
 };

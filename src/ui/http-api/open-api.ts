@@ -2,7 +2,7 @@
 
 import { errorCodes } from '../../foundation/errors.ts';
 import { type Field, readManifest } from '../terminal/manifest.ts';
-import { type Endpoint, streams } from './endpoints.ts';
+import { type Endpoint, stepsField, streams } from './endpoints.ts';
 import { keyEndpoint, keysPath } from './key-routes.ts';
 import { statuses } from './responses.ts';
 
@@ -46,7 +46,11 @@ const results: Readonly<Record<string, object>> = {
   del: written,
   incr: { ...written, value: { type: 'integer' } },
   get: { ...entry, found: { type: 'boolean' }, expiresAt: text, via: text },
-  scan: { entries: listOf(objectOf({ ...entry, expiresAt: text })), count: { type: 'integer' } },
+  scan: {
+    entries: listOf(objectOf({ ...entry, expiresAt: text })),
+    count: { type: 'integer' },
+    cursor: { type: ['string', 'null'] },
+  },
   txn: { outcome, committed: { type: 'boolean' }, reads: listOf(objectOf(entry)) },
 };
 
@@ -99,21 +103,25 @@ function pathOf({ verb, summary, fields, isRead }: Endpoint): object {
   const stream = {
     description:
       'One JSON value on each line, until the caller hangs up. An error is the last line.',
+    ...(verb === 'watch' && {
+      headers: { 'dsys-cursor': { description: 'Where the watch has begun.', schema: text } },
+    }),
     content: { 'application/x-ndjson': content },
   };
-  const respondOrStream = {
-    description: `One JSON value. With follow: ${stream.description}`,
-    headers,
-    content: { 'application/json': content, ...stream.content },
-  };
+  const streaming = fields.find(({ name }) => name === 'follow' || name === 'hold');
   const result = results[verb];
   const typed = result && { schema: { allOf: [content.schema, objectOf(result)] } };
+  const respondOrStream = {
+    description: `One JSON value. With ${streaming?.name}: ${stream.description}`,
+    headers,
+    content: { 'application/json': typed ?? content, ...stream.content },
+  };
   const responses = {
     ...commonResponses,
     ...(typed && {
       200: { description: 'Done.', headers, content: { 'application/json': typed } },
     }),
-    ...(fields.some(({ name }) => name === 'follow') && { 200: respondOrStream }),
+    ...(streaming && { 200: respondOrStream }),
     ...(streams.includes(verb) && { 200: stream }),
   };
   const schema = {
@@ -189,7 +197,9 @@ function schemaOf({ type, multiple, options, description }: Field): object {
 }
 
 /** Returns the schema of a body field. A number is accepted for text, and a single value for a list. */
-function bodySchemaOf({ type, multiple, options, description }: Field): object {
+function bodySchemaOf(field: Field): object {
+  const { type, multiple, options, description } = field;
+  if (field === stepsField) return { ...listOf(objectOf({})), description };
   const word = options === undefined ? { type: ['string', 'number'] } : { ...text, enum: options };
   const item = type === 'boolean' ? { type } : word;
   return { ...(multiple ? { anyOf: [item, { type: 'array', items: item }] } : item), description };

@@ -101,10 +101,10 @@ export function openStream(response: ServerResponse): ResponseStream & Disposabl
   const { signal } = closing;
   const abort = () => closing.abort();
   if (socket.setMaxListeners(0).once('close', abort).destroyed) abort();
-  const begin = (): void => {
+  const begin: ResponseStream['begin'] = (headers) => {
     if (!response.headersSent)
       response
-        .writeHead(200, { ...commonHeaders, 'content-type': 'application/x-ndjson' })
+        .writeHead(200, { ...commonHeaders, ...headers, 'content-type': 'application/x-ndjson' })
         .flushHeaders();
   };
   return {

@@ -8,9 +8,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { parse } from 'node:querystring';
 import { limits } from '../../core/model/limits.ts';
 import { argumentError, DsysError } from '../../foundation/errors.ts';
-import { parseJsonAsTexts } from '../../foundation/input/exact-json.ts';
 import { asDsysError } from '../terminal/error-text.ts';
-import { commandLineOf, readEndpoints, unknown, usage } from './endpoints.ts';
+import { commandLineOf, parseBody, readEndpoints, unknown, usage } from './endpoints.ts';
 import { type Gateway, overloaded } from './gateway.ts';
 import { answerKey, type KeyRequest, keyEndpoint, keysPath, keyVerbs } from './key-routes.ts';
 import {
@@ -153,7 +152,7 @@ class Router {
         `${path} does not apply If-Match or If-None-Match`,
         `use ${keysPath}KEY, or the field if-version`,
       );
-    const body = await readJson(request, bodyBytesMax, reserve, parseJsonAsTexts);
+    const body = await readJson(request, bodyBytesMax, reserve, parseBody);
     if (body !== undefined && query !== '')
       throw usage('the request has both a query and a body', 'use one of them');
     const line = commandLineOf(endpoint, body === undefined ? parseQuery(query) : body);

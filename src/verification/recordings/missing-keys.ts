@@ -1,6 +1,7 @@
 // A scan that does not return a key has read it as missing. This adds such reads to a recording, so that a
 // scan which misses an acknowledged write is a violation.
 
+import { precedes } from '../../core/model/key-intervals.ts';
 import type { RecordedCall, ScannedRange } from '../../database/client/recording-client.ts';
 
 /**
@@ -40,9 +41,4 @@ function covers({ prefix, after, upTo }: ScannedRange, key: string): boolean {
     (after === null || precedes(after, key)) &&
     (upTo === null || precedes(key, upTo))
   );
-}
-
-/** dsys sorts keys by their UTF-16 code units, and etcd by their bytes. */
-function precedes(a: string, b: string): boolean {
-  return a < b && Buffer.compare(Buffer.from(a), Buffer.from(b)) < 0;
 }

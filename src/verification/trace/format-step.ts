@@ -222,6 +222,8 @@ function formatArguments(call: Call): string {
     case 'transaction':
       return `[${call.calls.map((inner) => formatCall(inner.call, inner.result)).join(', ')}]`;
     case 'scan':
+    case 'count':
+    case 'deleteRange':
     case 'watch':
       return `${call.key}${call.isPrefix ? '*' : ''}`;
     default:
@@ -235,11 +237,12 @@ function formatBatchOperation(operation: BatchOperation): string {
   return Object.entries(operation).flat().join(' ');
 }
 
-function formatOptions({ ifVersion, fence, ttlMs, consistency }: PutOptions = {}): string {
+function formatOptions({ ifVersion, fence, ttlMs, lease, consistency }: PutOptions = {}): string {
   const parts = [
     ifVersion !== undefined && (ifVersion === 0 ? ' if new' : ` if version ${ifVersion}`),
     fence && ` with token ${fence.token}`,
-    ttlMs && ` for ${ttlMs} ms`,
+    ttlMs && (ttlMs === 'keep' ? ' with its TTL' : ` for ${ttlMs} ms`),
+    lease !== undefined && ' with a lease',
     consistency && ` at ${consistency}`,
   ];
   return parts.filter(Boolean).join('');

@@ -123,8 +123,12 @@ export type Call =
     }
   | { readonly method: 'batch'; readonly operations: readonly BatchOperation[] }
   | { readonly method: 'transaction'; readonly calls: readonly InnerCall[] }
-  | { readonly method: 'lock' | 'elect' | 'release' | 'observe'; readonly name: string }
-  | { readonly method: 'scan' | 'watch'; readonly key: string; readonly isPrefix: boolean };
+  | { readonly method: 'lock' | 'elect' | 'lease' | 'release' | 'observe'; readonly name: string }
+  | {
+      readonly method: 'scan' | 'count' | 'deleteRange' | 'watch';
+      readonly key: string;
+      readonly isPrefix: boolean;
+    };
 
 /** A call inside a transaction, where only reads have a result. */
 export interface InnerCall {
@@ -148,7 +152,7 @@ export type Purpose = 'reader' | 'trace';
 /** Decides how a step is marked, and how likely it is to be shown. */
 export type Role = 'fault' | 'failure' | 'write' | 'read' | 'log';
 
-const reads: readonly Call['method'][] = ['get', 'scan', 'watch', 'observe'];
+const reads: readonly Call['method'][] = ['get', 'scan', 'count', 'watch', 'observe'];
 
 /** Returns the message that an event is about, if any. */
 export function messageOf(event: ProgramEvent): Message | undefined {

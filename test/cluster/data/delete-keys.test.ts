@@ -42,7 +42,7 @@ test('keys are deleted one by one while some node may not know range deletes', (
       expect(await keysIn(db)).toEqual(outside);
       expect(del).toHaveBeenCalledTimes(inside.length);
     },
-    { ...small, featureLevel: features.rangeDeletes - 1, faults: [silentNode] },
+    { ...small, featureLevel: features.keyspace - 1, faults: [silentNode] },
   ));
 
 test('all keys are deleted although a recording begins meanwhile', () =>

@@ -17,6 +17,7 @@ import { limits } from '../../../src/core/model/limits.ts';
 import type { Db } from '../../../src/database/client/api.ts';
 import { connect } from '../../../src/database/client/connect.ts';
 import { Database } from '../../../src/database/client/database.ts';
+import { withCursor } from '../../../src/database/client/scan-pages.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
 import { clusterNames } from '../../../src/foundation/home/home.ts';
 import { eventually, type Lab } from '../../commands/lab.ts';
@@ -146,15 +147,15 @@ function inject({ failure, at }: Move, key: string, interrupt: () => void): void
     return send(isHit, () => batch.apply(this, given));
   });
   let readings = 0;
-  vi.spyOn(Database.prototype, 'scan').mockImplementation(async function* (
-    this: Database,
-    options,
-  ) {
-    for await (const entry of scan.call(this, options)) {
+  async function* failing(db: Database, options: Parameters<typeof scan>[0]) {
+    for await (const entry of scan.call(db, options)) {
       const isHit = failure === 'source' && entry.key === key && options?.limit === undefined;
       if (isHit && ++readings === 2) throw new DsysError({ code: 'timeout', message: 'too slow' });
       yield entry;
     }
+  }
+  vi.spyOn(Database.prototype, 'scan').mockImplementation(function (this: Database, options) {
+    return withCursor(failing(this, options), { cursor: '' });
   });
 }
 

@@ -4,6 +4,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Calls } from '../../../src/core/calls/calls.ts';
 import { ForwardArrivals, Forwarding, Route } from '../../../src/core/calls/forwarding.ts';
+import { HybridClock } from '../../../src/core/clocks/hlc.ts';
 import {
   connectionId,
   groupId,
@@ -238,7 +239,7 @@ function forwardingOf(incarnationNumber: number) {
   const outbox = new Outbox();
   const liveness = new Liveness(nodeId('node1'), world.names);
   for (const peer of liveness.peers) liveness.up(peer, world.peerUp(peer));
-  const calls = new Calls(outbox, liveness, limits);
+  const calls = new Calls(outbox, liveness, limits, new HybridClock());
   const executed: number[] = [];
   const forwarding = new Forwarding({
     calls,

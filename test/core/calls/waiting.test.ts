@@ -2,6 +2,7 @@
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { Calls } from '../../../src/core/calls/calls.ts';
+import { HybridClock } from '../../../src/core/clocks/hlc.ts';
 import {
   controlGroup,
   groupId,
@@ -68,7 +69,7 @@ describe('when as many clients as possible wait for a lock', () => {
 
 it('a call that has its response does not count as waiting for others, if its entry is applied later', () => {
   const liveness = { self: leader, reachable: () => true } as unknown as Liveness;
-  const calls = new Calls(new Outbox(), liveness, limits);
+  const calls = new Calls(new Outbox(), liveness, limits, new HybridClock());
   const request = { id: 1, operation: { kind: 'get', key: 'a' }, consistency: 'quorum' } as const;
   const asked = { ...request, session: null, timeoutMs: 100, forward: false } as const;
   const call = calls.start({ kind: 'node', node: leader }, asked);

@@ -13,7 +13,8 @@ function changesOf(memory = new ChangeMemory()): Changes & { write(...keys: stri
   const write = (...keys: string[]): void => {
     index += 1;
     const version = { index: logIndex(index), term: term(1), vector: vector({}), hlc: at(1) };
-    for (const key of keys) changes.add({ key, value: bytes('x'), version, txn: null });
+    for (const key of keys)
+      changes.add({ key, value: bytes('x'), version, txn: null, before: null });
   };
   return Object.assign(changes, { write });
 }

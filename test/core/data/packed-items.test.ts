@@ -6,6 +6,7 @@ import { Items } from '../../../src/core/data/keys.ts';
 import { PackedItems } from '../../../src/core/data/packed-items.ts';
 import type { ItemRow } from '../../../src/core/model/applied-state.ts';
 import { logIndex, term } from '../../../src/core/model/ids.ts';
+import { allKeys } from '../../../src/core/model/key-intervals.ts';
 import { at, origin, vector } from './script.ts';
 
 const rowOf = (key: string, index: number, value: Uint8Array | null): ItemRow => ({
@@ -127,6 +128,6 @@ describe('the items of a partition', () => {
     expect([...items.rows()]).toEqual(rows);
     expect(items.get('key 2999')).not.toBe(rows[2999]);
     expect(items.get('key 1')).toBe(rows[1]);
-    expect(items.keysFrom('', 4000)).toHaveLength(3000);
+    expect(items.keysIn(allKeys, 4000, false)).toHaveLength(3000);
   });
 });

@@ -7,7 +7,7 @@ import { Pins } from '../../../src/core/data/pins.ts';
 import { groupId, logIndex } from '../../../src/core/model/ids.ts';
 import { limits } from '../../../src/core/model/limits.ts';
 
-const newPins = () => new Pins({ keysFrom: () => [], read: () => null, readPacked: () => null });
+const newPins = () => new Pins({ keysIn: () => [], read: () => null, readPacked: () => null });
 const first = { name: 'a', previous: null };
 const second = { name: 'a', previous: logIndex(1) };
 

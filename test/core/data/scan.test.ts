@@ -19,9 +19,9 @@ const scriptWith = (...keys: string[]): Script => {
 };
 
 describe('a scan', () => {
-  it('returns keys in UTF-16 code unit order with values and versions', () => {
+  it('returns keys in the order of their bytes, with values and versions', () => {
     const { partition } = scriptWith('b', 'é', 'a', 'Z', '😀', '\uffee');
-    expect(page(partition).keys).toEqual(['Z', 'a', 'b', 'é', '😀', '\uffee']);
+    expect(page(partition).keys).toEqual(['Z', 'a', 'b', 'é', '\uffee', '😀']);
     const [entry] = partition.scan({ prefix: 'a', after: null, limit: 1 }).entries;
     expect(entry).toEqual({ key: 'a', value: new Uint8Array([97]), version: expect.anything() });
   });

@@ -70,9 +70,8 @@ class StoredRows implements StoredItems {
     return this.#take(this.#items.takeRest());
   }
 
-  /** Sometimes it claims another order, so that the comparison covers both ways to scan. */
-  keysFrom(start: string, count: number): readonly string[] | null {
-    return count === 3 ? null : this.#items.keysFrom(start, count);
+  keysIn(...selection: Parameters<StoredItems['keysIn']>) {
+    return this.#items.keysIn(...selection);
   }
 
   #take(rows: readonly ItemRow[]): readonly ItemRow[] {

@@ -4,6 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { Calls } from '../../../src/core/calls/calls.ts';
 import { AllReplicas } from '../../../src/core/calls/writes.ts';
+import { HybridClock } from '../../../src/core/clocks/hlc.ts';
 import { features } from '../../../src/core/model/control-row.ts';
 import { groupId, logIndex, type NodeId, nodeId } from '../../../src/core/model/ids.ts';
 import { limits } from '../../../src/core/model/limits.ts';
@@ -297,7 +298,7 @@ describe('a replica', () => {
   it('that was removed refuses reads at `all` without effect and leaves writes unknown', () => {
     const outbox = new Outbox();
     const liveness = { self: node1, reachable: () => true } as unknown as Liveness;
-    const calls = new Calls(outbox, liveness, limits);
+    const calls = new Calls(outbox, liveness, limits, new HybridClock());
     const every = new AllReplicas(calls, liveness);
     const raft = { isLeader: true, leader: node1, progressOf: () => [], broadcastCommit: () => {} };
     const replica = { group: groupId(1), raft, voters: [node1, node2] } as unknown as Replica;

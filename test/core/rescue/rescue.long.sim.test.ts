@@ -2,9 +2,9 @@
 // random moments, and the result is compared with what the cluster has really committed.
 
 import { expect, test } from 'vitest';
-import { contains } from '../../../src/core/data/ranges.ts';
 import type { ItemRow } from '../../../src/core/model/applied-state.ts';
 import { type GroupId, logIndex } from '../../../src/core/model/ids.ts';
+import { contains, intervalOf } from '../../../src/core/model/key-intervals.ts';
 import type { Change } from '../../../src/core/model/operation.ts';
 import { pick, seededRandom } from '../../../src/core/model/random.ts';
 import { transactionName } from '../../../src/core/model/transaction.ts';
@@ -44,7 +44,7 @@ function readImages({ name, disk }: Machine, acknowledged: Map<string, number>):
     const ranges = listDeletedRanges(replica);
     const rangeKeys = stored
       .map(({ key }) => key)
-      .filter((key) => ranges.some((each) => contains(each, key)))
+      .filter((key) => ranges.some((each) => contains(intervalOf(each), key)))
       .sort();
     return { ...replica, node: name, tombstones, rangeKeys, stored, find, acknowledged: index };
   });

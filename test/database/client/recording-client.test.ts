@@ -6,10 +6,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Db } from '../../../src/database/client/api.ts';
-import type {
-  RangeDeleter,
-  RangeOptions,
-} from '../../../src/database/client/operations/range-deletes.ts';
 import {
   cachedBriefly,
   noticeMsMax,
@@ -52,25 +48,26 @@ function recordedStore() {
   return { store, db: recordedDb(store.db, { write, client: '1/1' }) };
 }
 
-it('deletes no range while it records, and excludes one that was under way when it began', async () => {
+it('deletes key by key while it records, and excludes a range that was under way when it began', async () => {
   const store = new MemoryStore();
   let isOn = false;
-  const deleteRange = async ({ onDeleted }: RangeOptions) => {
+  const deleteRange = async ({ onDeleted }: Parameters<Db['deleteRange']>[0]) => {
     isOn = true;
     await db.put('job:1', 'v');
     await db.put('other', 'v');
     await store.db.del('job:1');
-    onDeleted(1);
+    onDeleted?.(1);
+    return 1;
   };
-  const db: Db & Partial<RangeDeleter> = recordedDb(
+  const db: Db = recordedDb(
     { ...store.db, deleteRange },
     { write, client: '1/1', isOn: () => isOn },
   );
-  await db.deleteRange?.({ prefix: 'job:', onDeleted: () => undefined });
-  expect(db.deleteRange).toBeUndefined();
+  await db.deleteRange({ prefix: 'job:' });
+  expect(await db.deleteRange({ prefix: 'other' })).toBe(1);
   for (const key of ['job:1', 'other']) await db.get(key);
   const { operations, evidence } = verdict().result;
-  expect([operations, evidence.omitted[0]?.keys]).toEqual([2, ['job:1']]);
+  expect([operations, evidence.omitted[0]?.keys]).toEqual([4, ['job:1']]);
 });
 
 it('checks the calls of several clients, and reports values that are older than the recording', async () => {

@@ -7,7 +7,6 @@ import type { Db } from '../../../src/database/client/api.ts';
 import type { Database } from '../../../src/database/client/database.ts';
 import type { Fault } from '../../../src/foundation/faults/fault.ts';
 import type { Checks } from '../../../src/simulation/cluster/checks/checks.ts';
-import type { SimulatedDb } from '../../../src/simulation/cluster/clients/clients.ts';
 import type { Workload } from '../../../src/simulation/cluster/clients/workload.ts';
 import { Environment } from '../../../src/simulation/cluster/environment.ts';
 import type { Plan } from '../../../src/simulation/cluster/plans/plan.ts';
@@ -29,7 +28,7 @@ const readyTicks = 100;
 
 /** Runs `test` in a cluster of three nodes. Faults start at ticks of 10 ms. */
 export async function inCluster(
-  test: (db: SimulatedDb, cluster: Simulated) => Promise<void>,
+  test: (db: Db, cluster: Simulated) => Promise<void>,
   {
     faults = [],
     ...changes

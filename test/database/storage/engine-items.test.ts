@@ -4,6 +4,7 @@ import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type ItemRow, inMemoryItems } from '../../../src/core/model/applied-state.ts';
 import { groupId, logIndex, logOrigin, term } from '../../../src/core/model/ids.ts';
+import { allKeys } from '../../../src/core/model/key-intervals.ts';
 import { GroupDigest } from '../../../src/database/storage/block.ts';
 import {
   decodeValue,
@@ -76,12 +77,11 @@ const action = fc.tuple(
 );
 
 describe('stored items', () => {
-  test('list their keys, unless a scan needs another order', () => {
-    const list = (...keys: string[]) =>
-      stored(keys.map((each) => item(each, 'v'))).items.keysFrom('', 9);
-    expect(list('a\uff01', 'b\ud7ff', 'b😀')).toEqual(['a\uff01', 'b\ud7ff', 'b😀']);
-    expect(list('a\uff01', 'a😀')).toBeNull();
-    expect(list('\ue000', '😀')).toBeNull();
+  test('list their keys in the order of their bytes', () => {
+    const keys = ['a\uff01', 'a😀', 'b\ud7ff', 'b😀', '\ue000', '😀'];
+    const { items } = stored(keys.map((each) => item(each, 'v')));
+    expect(items.keysIn(allKeys, 9)).toEqual(keys);
+    expect(items.keysIn({ from: 'a😀', before: '😀' }, 2, true)).toEqual(['\ue000', 'b😀']);
   });
 
   test('behave like items in memory, and are part of the digest', async () => {
@@ -107,8 +107,9 @@ describe('stored items', () => {
           }
           expect(digest.value).toEqual(expected.value);
           expect(items.live).toBe(inMemory.live);
-          const keys = items.keysFrom(name, 1 + (number % 4));
-          if (keys !== null) expect(keys).toEqual(inMemory.keysFrom(name, 1 + (number % 4)));
+          const interval = { from: name, before: number % 3 === 0 ? other : null };
+          const selection = [interval, 1 + (number % 4), number % 7 < 3] as const;
+          expect(items.keysIn(...selection)).toEqual(inMemory.keysIn(...selection));
         }
         expect(digest.clear().sort()).toEqual(expected.clear().sort());
       }),

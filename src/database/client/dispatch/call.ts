@@ -43,6 +43,8 @@ export interface Engine {
   readonly clusterId: string | null;
   /** The members, as far as they are known. */
   readonly nodes: readonly NodeId[];
+  /** The highest level that a node has reported. Absent if the engine needs no check of it. */
+  readonly featureLevel?: number;
   /**
    * Throws `unsupported` for requests that these nodes can never execute. If absent, `submit` reports them.
    */

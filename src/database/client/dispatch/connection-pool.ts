@@ -3,7 +3,7 @@
 
 import type { Member } from '../../../core/model/control-row.ts';
 import { type ClusterId, controlGroup, type NodeId, nodeId } from '../../../core/model/ids.ts';
-import type { NodeQuery, Result } from '../../../core/model/operation.ts';
+import type { NodeQuery, Reply } from '../../../core/model/operation.ts';
 import type { KeyPair, NodeAddress } from '../api.ts';
 import type { ClientPlatform, ConnectionFault } from '../platform/platform.ts';
 import type { Attempt, Call, CallOptions, Success } from './call.ts';
@@ -26,7 +26,7 @@ const nodeFullMs = 2000;
 interface PoolEvents {
   onUp(node: NodeId): void;
   onDown(node: NodeId, unsent: readonly Attempt[], lost: readonly Attempt[]): void;
-  onAnswer(attempt: Attempt, result: Result): void;
+  onAnswer(attempt: Attempt, reply: Reply): void;
 }
 
 export interface PoolOptions {
@@ -186,7 +186,7 @@ export class ConnectionPool {
           if (this.#leaving.delete(connection)) void connection.close();
           this.#events.onDown(node, unsent, lost);
         },
-        onAnswer: (attempt, result) => this.#events.onAnswer(attempt, result),
+        onAnswer: (attempt, reply) => this.#events.onAnswer(attempt, reply),
       },
     });
     this.#connections.set(node, connection);

@@ -9,8 +9,9 @@
 // ends once.
 
 import { isFinal } from '../../../core/calls/forwarding.ts';
-import type { NodeId } from '../../../core/model/ids.ts';
-import type { Refusal, Request, Result } from '../../../core/model/operation.ts';
+import { features } from '../../../core/model/control-row.ts';
+import { laterOf, type NodeId, zeroTimestamp } from '../../../core/model/ids.ts';
+import { isOf, type Refusal, type Reply, type Request } from '../../../core/model/operation.ts';
 import type { DsysError } from '../../../foundation/errors.ts';
 import type { ClientPlatform } from '../platform/platform.ts';
 import {
@@ -78,6 +79,7 @@ export interface DispatcherOptions extends PoolOptions, Pick<DiscoveryOptions, '
 
 export class Dispatcher implements Engine {
   readonly clusterId: string;
+  featureLevel: number = features.baseline;
   readonly #pool: ConnectionPool;
   readonly #discovery: Discovery;
   readonly #platform: ClientPlatform;
@@ -88,6 +90,8 @@ export class Dispatcher implements Engine {
   readonly #waitingWrites: Call[] = [];
   /** Prevents recursion: starting a waiting write may end it at once, which would start the next one. */
   #isStartingWrites = false;
+  /** The latest time in a reply. */
+  #seen = zeroTimestamp;
   #nextRequestId: number;
   #stopSweeping: (() => void) | null = null;
   #isClosed = false;
@@ -104,7 +108,7 @@ export class Dispatcher implements Engine {
         this.#discovery.onConnected(node);
       },
       onDown: (node, unsent, lost) => this.#onDown(node, unsent, lost),
-      onAnswer: (attempt, result) => this.#onAnswer(attempt, result),
+      onAnswer: (attempt, reply) => this.#onAnswer(attempt, reply),
     });
     this.#discovery = new Discovery({
       ...options,
@@ -211,6 +215,7 @@ export class Dispatcher implements Engine {
       session,
       forward,
       timeoutMs: Math.ceil(responseMs),
+      seen: isOrdered(call) ? this.#seen : undefined,
     };
     return call.fence === undefined ? request : { ...request, fence: call.fence };
   }
@@ -253,10 +258,14 @@ export class Dispatcher implements Engine {
       this.#reject(call, outcomeUnknown(call, 'the connection was lost before a response arrived'));
   }
 
-  #onAnswer(attempt: Attempt, result: Result): void {
+  #onAnswer(attempt: Attempt, { result, time = zeroTimestamp }: Reply): void {
     const { call } = attempt;
+    this.#seen = laterOf(this.#seen, time);
     if (!this.#calls.has(call)) return;
-    if (result.kind === 'control') this.#discovery.learnMembers(result);
+    if (result.kind === 'control') {
+      this.#discovery.learnMembers(result);
+      this.featureLevel = Math.max(this.featureLevel, result.row.featureLevel);
+    }
     if (result.kind === 'refused') this.#onRefusal(attempt, result.refusal);
     else if (this.#end(call)) {
       const isFromLeader = call.consistency !== 'one' && !attempt.request.forward;
@@ -456,6 +465,14 @@ export class Dispatcher implements Engine {
     }
     this.#isStartingWrites = false;
   }
+}
+
+/**
+ * True if the request must come after all that the client has seen. A lock passes that on to its next holder.
+ * A write at `one` is ordered by its node's clock alone, which decides its conflicts.
+ */
+function isOrdered({ operation, consistency }: Call): boolean {
+  return consistency !== 'one' && !isOf(operation, 'read');
 }
 
 function marginMsOf({ operation, consistency }: Call, leftMs: number): number {

@@ -329,6 +329,11 @@ function hintFor({ operation }: Call, reason: Refusal['reason']): Advice {
   return hints[reason] ?? '';
 }
 
+export const leaseLost = {
+  code: 'lease-lost',
+  hint: 'begin another lease, and put its keys again',
+} as const;
+
 /** The error for a refusal that is not retried. */
 export function refused(call: Call, refusal: Refusal): DsysError {
   const { reason, effect, message, version, replicas, missing } = refusal;
@@ -340,6 +345,7 @@ export function refused(call: Call, refusal: Refusal): DsysError {
     code: codes[reason] ?? 'unavailable',
     message: `${verbOf(call)}: ${why(notation)}`,
     hint: hintFor(call, reason),
+    ...(reason === 'lease-gone' && isWrite(call) && leaseLost),
     outcome: effect === 'none' ? 'failed' : 'unknown',
     details: { version, missing, committed: isCommitted, ...acks },
   }));
@@ -370,8 +376,8 @@ const verbs: Readonly<Partial<Record<Call['operation']['kind'], string>>> = {
   'delete-range': 'del',
   increment: 'incr',
   transact: 'transaction',
-  'lease-begin': 'lock',
-  'lease-renew': 'lock',
+  'lease-begin': 'lease',
+  'lease-renew': 'lease',
   'lease-end': 'release',
   'lock-ask': 'lock',
 };

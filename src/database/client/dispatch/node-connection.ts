@@ -19,7 +19,7 @@ import {
   type Timestamp,
 } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
-import type { Request, Result, SessionRef } from '../../../core/model/operation.ts';
+import type { Reply, Request, SessionRef } from '../../../core/model/operation.ts';
 import { type GroupPart, partBytes } from '../../../core/model/transaction.ts';
 import { decodeReplies, encodeRequests } from '../../../foundation/wire/frame.ts';
 import type { KeyPair, NodeAddress } from '../api.ts';
@@ -30,7 +30,7 @@ interface ConnectionEvents {
   onUp(): void;
   /** `unsent` certainly had no effect; `lost` may have arrived. */
   onDown(unsent: readonly Attempt[], lost: readonly Attempt[]): void;
-  onAnswer(attempt: Attempt, result: Result): void;
+  onAnswer(attempt: Attempt, reply: Reply): void;
 }
 
 interface ConnectionOptions {
@@ -214,11 +214,11 @@ export class NodeConnection {
       if (decoded.reason === 'protocol-version') this.#onDown('protocol-mismatch');
       return;
     }
-    for (const { id, result } of decoded.replies) {
-      const attempt = this.#takeInFlight(id);
+    for (const reply of decoded.replies) {
+      const attempt = this.#takeInFlight(reply.id);
       if (attempt === undefined) continue;
       this.#lastFrame.delete(attempt);
-      this.#events.onAnswer(attempt, result);
+      this.#events.onAnswer(attempt, reply);
     }
     this.#schedule();
   }

@@ -1,5 +1,6 @@
 // Sends single requests on behalf of all features of the library, and converts values.
 
+import { featureLevelOfThisBuild, hasFeature } from '../../../core/model/control-row.ts';
 import {
   type GroupId,
   groupId,
@@ -16,13 +17,14 @@ import {
   type Operation,
   type Topology,
 } from '../../../core/model/operation.ts';
+import { needsKeyspace } from '../../../core/model/request-needs.ts';
 import { type Fence, type Part, partBytes } from '../../../core/model/transaction.ts';
 import { advice, argumentError, DsysError, dsys } from '../../../foundation/errors.ts';
 import { ifPossible } from '../../../foundation/if-possible.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import { MalformedError } from '../../../foundation/wire/msgpack.ts';
 import { clientContext } from '../../../foundation/wire/schema.ts';
-import type { DeleteOptions, PutOptions, QueryOptions, ReadOptions, Value } from '../api.ts';
+import type { DeleteOptions, IncrementOptions, QueryOptions, ReadOptions, Value } from '../api.ts';
 import { encodeValue } from '../json-values.ts';
 import type { ClientPlatform } from '../platform/platform.ts';
 import type { CallOptions, Engine, Success } from './call.ts';
@@ -54,6 +56,8 @@ export class Requests {
     const { group, signal, via } = options;
     if (via !== undefined && !this.engine.nodes.includes(nodeId(via)))
       return this.#runAtNewcomer(operation, { ...options, via }, msDefault);
+    if (!this.#isUpgraded() && needsKeyspace(operation))
+      return this.#runIfUpgraded(operation, options, msDefault);
     const fence = options.fence === undefined ? undefined : checkFence(options);
     return this.#submit({
       operation,
@@ -63,6 +67,29 @@ export class Requests {
       timeoutMs: checkTimeout(options, msDefault),
       fence,
       signal,
+    });
+  }
+
+  #isUpgraded(): boolean {
+    return hasFeature(this.engine.featureLevel ?? featureLevelOfThisBuild, 'keyspace');
+  }
+
+  /** An older node would ignore the fields that it does not know, and report success. */
+  async #runIfUpgraded(
+    operation: Operation,
+    options: RequestOptions,
+    msDefault: number,
+  ): Promise<Success> {
+    const timeoutMs = checkTimeout(options, msDefault);
+    const via = options.via === undefined ? null : nodeId(options.via);
+    const query = { operation: { kind: 'control' }, consistency: 'one', group: null } as const;
+    await this.engine.submit({ ...query, via, timeoutMs, signal: options.signal });
+    if (await this.#learnUntil(() => this.#isUpgraded(), timeoutMs))
+      return this.run(operation, options, msDefault);
+    throw new DsysError({
+      code: 'feature-missing',
+      message: 'some nodes are too old for this request',
+      hint: advice`nothing was changed: upgrade them with ${dsys`rolling-restart`}`,
     });
   }
 
@@ -277,7 +304,7 @@ export function checkCondition({ ifVersion, consistency }: DeleteOptions): void 
 }
 
 /** Validates and returns the TTL, or undefined if the value does not expire. */
-export function checkTtl({ ttlMs, consistency }: Partial<PutOptions>): number | undefined {
+export function checkTtl({ ttlMs, consistency }: IncrementOptions): number | undefined {
   if (ttlMs === undefined) return undefined;
   if (!Number.isSafeInteger(ttlMs) || ttlMs < 1 || ttlMs > limits.ttlMsMax)
     throw invalid(

@@ -1,10 +1,8 @@
-// Locks and elections. A lease proves that this client is alive. It is renewed three times per TTL, and the
-// client counts the TTL from when it sent each renewal. So the client considers the lock lost before the
-// nodes do, whatever the network does.
+// Locks and elections. Each is held with a lease of its own (renewed-lease.ts).
 
 import { controlGroup, type LogIndex, logIndex } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
-import type { LockOperation } from '../../../core/model/operation.ts';
+import type { LockOperation } from '../../../core/model/lock-operation.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import type { Holder, LockOptions, Office, ReadOptions } from '../api.ts';
 import type { Success } from '../dispatch/call.ts';
@@ -15,18 +13,19 @@ import {
   lockEndings,
   type Requests,
 } from '../dispatch/requests.ts';
+import {
+  beginLease,
+  checkLeaseTtl,
+  ignoreExpected,
+  type RenewedLease,
+  renewalsPerTtl,
+  requestMs,
+  ttlMsDefault,
+} from './renewed-lease.ts';
 
-export const ttlMsDefault = 10_000;
-/** The client considers its lock lost after this share of the TTL has passed without a renewal. */
-const trustedShare = 0.9;
-const renewalsPerTtl = 3;
 /** If this many leases in a row begin slowly and are then lost, more attempts would end the same way. */
 const slowLeasesMax = 3;
-/** The timeout of a single request. A longer wait for a lock takes several requests. */
-const requestMs = 5000;
 const retryMs = 50;
-/** How often a holder checks whether the cluster's clock has jumped. */
-export const leaseCheckMs = 50;
 /** How long `observe` keeps retrying without getting any response. */
 const silenceMsMax = 15_000;
 
@@ -44,12 +43,19 @@ export class LeasedLocks {
     checkLockName(name);
     checkOfficeValue(value);
     const { ttlMs = ttlMsDefault, waitMs = Number.POSITIVE_INFINITY, signal } = options;
-    checkDurations(ttlMs, waitMs);
+    checkLeaseTtl(ttlMs, 'lock');
+    if (typeof waitMs !== 'number' || !(waitMs >= 0))
+      throw invalid(`waitMs must be 0 or more, not ${waitMs}`);
     const { platform } = this.#requests;
     const deadline = platform.nowMs() + waitMs;
     for (let slowLeases = 0; ;) {
       const askedAt = platform.nowMs();
-      const lease = await this.#beginLease(ttlMs, { waitMs: deadline - askedAt, signal });
+      const timeoutMs = Math.min(requestMs, Math.max(deadline - askedAt, 1000));
+      const terms = { ttlMs, client: this.#client, lostError: lost };
+      const lease = await beginLease(this.#requests, terms, {
+        timeoutMs,
+        ...(signal && { signal }),
+      });
       const roundTripMs = platform.nowMs() - askedAt;
       const candidate = { name, value, lease, deadline, waits: waitMs > 0, signal };
       try {
@@ -94,24 +100,11 @@ export class LeasedLocks {
     }
   }
 
-  async #beginLease(
-    ttlMs: number,
-    { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal | undefined },
-  ): Promise<Lease> {
-    const sentAt = leaseTime(this.#requests);
-    const client = this.#client;
-    const timeoutMs = Math.min(requestMs, Math.max(waitMs, 1000));
-    const result = await this.#ask({ kind: 'lease-begin', ttlMs, client }, timeoutMs, signal);
-    const { lease: id } = expectKind(result, 'lease');
-    const ask = (operation: LockOperation, ms: number) => this.#ask(operation, ms, undefined);
-    return new Lease({ id, ttlMs, sentAt, requests: this.#requests, ask });
-  }
-
   /** Waits for the lock and returns its token, or null if the lease has ended in the meantime. */
   async #await(candidate: {
     readonly name: string;
     readonly value: string;
-    readonly lease: Lease;
+    readonly lease: RenewedLease;
     readonly deadline: number;
     readonly waits: boolean;
     readonly signal: AbortSignal | undefined;
@@ -151,106 +144,14 @@ export class LeasedLocks {
   }
 }
 
-/** The clock for leases. Unlike timeouts, leases follow the jumps of the cluster's clock. */
-function leaseTime({ platform }: Requests): number {
-  return platform.nowMs() + (platform.aheadMs?.() ?? 0);
-}
-
-interface LeaseOptions {
-  readonly id: LogIndex;
-  readonly ttlMs: number;
-  /** When the lease was asked for. */
-  readonly sentAt: number;
-  readonly requests: Requests;
-  readonly ask: (operation: LockOperation, timeoutMs: number) => Promise<Success>;
-}
-
-/** A lease that renews itself until it is ended or lost. */
-class Lease {
-  readonly #options: LeaseOptions;
-  readonly #lost = new AbortController();
-  #trustedUntil: number;
-  #hasEnded = false;
-  #stopTimer: () => void = () => undefined;
-
-  constructor(options: LeaseOptions) {
-    this.#options = options;
-    this.#trustedUntil = this.#endOf(options.sentAt);
-    this.#schedule(options.sentAt);
-  }
-
-  get id(): LogIndex {
-    return this.#options.id;
-  }
-
-  get lost(): AbortSignal {
-    // After a pause or a jump of time, the timer may not have run yet.
-    if (leaseTime(this.#options.requests) > this.#trustedUntil) this.#lose();
-    return this.#lost.signal;
-  }
-
-  get hasEnded(): boolean {
-    return this.#hasEnded;
-  }
-
-  /** Releases the lock. If no node can be reached, the lease expires by itself. */
-  async end(): Promise<void> {
-    this.#hasEnded = true;
-    this.#stopTimer();
-    await this.#options.ask({ kind: 'lease-end', lease: this.id }, requestMs);
-  }
-
-  #endOf(sentAt: number): number {
-    return sentAt + this.#options.ttlMs * trustedShare;
-  }
-
-  #schedule(lastSentAt: number): void {
-    this.#renewAt(Math.min(lastSentAt + this.#options.ttlMs / renewalsPerTtl, this.#trustedUntil));
-  }
-
-  #renewAt(dueMs: number): void {
-    const { requests } = this.#options;
-    const leftMs = Math.max(0, dueMs - leaseTime(requests));
-    const looksFirst = requests.platform.aheadMs !== undefined && leftMs > leaseCheckMs;
-    this.#stopTimer = requests.platform.startTimer(looksFirst ? leaseCheckMs : leftMs, () => {
-      if (looksFirst && leaseTime(requests) < dueMs) this.#renewAt(dueMs);
-      else this.#renew().catch(ignoreExpected);
-    });
-  }
-
-  async #renew(): Promise<void> {
-    const { requests, ttlMs, ask, id } = this.#options;
-    const sentAt = leaseTime(requests);
-    if (this.#hasEnded) return;
-    if (sentAt >= this.#trustedUntil) {
-      this.#lose();
-      return;
-    }
-    this.#schedule(sentAt);
-    try {
-      // The response counts even if it arrives after the next renewal was sent.
-      await ask({ kind: 'lease-renew', lease: id }, ttlMs * trustedShare);
-      this.#trustedUntil = Math.max(this.#trustedUntil, this.#endOf(sentAt));
-    } catch (error) {
-      if (error instanceof DsysError && error.code === 'lock-lost') this.#lose();
-    }
-  }
-
-  #lose(): void {
-    if (this.#hasEnded || this.#lost.signal.aborted) return;
-    this.#stopTimer();
-    this.#lost.abort(lost());
-  }
-}
-
 class HeldLock implements Office {
   readonly name: string;
   readonly value: string;
   readonly holder: string;
   readonly token: number;
-  readonly #lease: Lease;
+  readonly #lease: RenewedLease;
 
-  constructor(name: string, value: string, holder: string, token: LogIndex, lease: Lease) {
+  constructor(name: string, value: string, holder: string, token: LogIndex, lease: RenewedLease) {
     this.name = name;
     this.value = value;
     this.holder = holder;
@@ -285,16 +186,6 @@ class HeldLock implements Office {
   }
 }
 
-function checkDurations(ttlMs: number, waitMs: number): void {
-  const { leaseMsMin: least, leaseMsMax: most } = limits;
-  if (!Number.isSafeInteger(ttlMs) || ttlMs < least || ttlMs > most)
-    throw invalid(
-      `the ttlMs of a lock must be a whole number from ${least} to ${most}, not ${ttlMs}`,
-    );
-  if (typeof waitMs !== 'number' || !(waitMs >= 0))
-    throw invalid(`waitMs must be 0 or more, not ${waitMs}`);
-}
-
 function checkOfficeValue(value: string): void {
   if (typeof value === 'string' && value.length * 3 <= limits.lockValueBytesMax) return;
   throw invalid(
@@ -305,11 +196,6 @@ function checkOfficeValue(value: string): void {
 /** Could the same request succeed soon? */
 function isTemporary(error: unknown): boolean {
   return error instanceof DsysError && error.retryable;
-}
-
-/** Ignores a failure to end a lease, because the lease expires by itself. */
-function ignoreExpected(error: unknown): void {
-  if (!(error instanceof DsysError)) throw error;
 }
 
 function lost(): DsysError {

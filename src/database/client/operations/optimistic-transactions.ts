@@ -26,7 +26,6 @@ import {
   asFence,
   checkKey,
   checkSize,
-  checkTtl,
   checkValue,
   expectKind,
   invalid,
@@ -35,6 +34,7 @@ import {
 } from '../dispatch/requests.ts';
 import { withJson } from '../json-values.ts';
 import { checkWritable } from '../validation/reserved-keys.ts';
+import { checkExpiry } from './key-leases.ts';
 import {
   Attempt,
   expectedVersion,
@@ -48,7 +48,11 @@ import { budgetMs, fenced, Retries } from './transaction-retries.ts';
 interface Content {
   readonly reads: readonly TransactionRead[];
   readonly writes: readonly TransactionWrite[];
+  readonly awaitsVersions?: boolean;
 }
+
+/** Gets the response with the versions of the writes. */
+type OnCommitted = (result: ResultOf<'transacted'>) => void;
 
 type Callback<Result> = (tx: Attempt) => Promise<Result> | Result;
 type Ended<Result> = { readonly value: Result } | { readonly error: unknown };
@@ -64,7 +68,11 @@ export class OptimisticTransactions {
     this.#requests = requests;
   }
 
-  async run<Result>(callback: Callback<Result>, options: TransactionOptions): Promise<Result> {
+  async run<Result>(
+    callback: Callback<Result>,
+    options: TransactionOptions,
+    onCommitted?: OnCommitted,
+  ): Promise<Result> {
     this.#assertPossible();
     const retries = new Retries(this.#requests, options);
     let seen: readonly Snapshot[] = [];
@@ -80,7 +88,7 @@ export class OptimisticTransactions {
           .finally(() => end(attempt));
         if (attempt.failure !== null) throw attempt.failure;
         const writes = 'error' in ended ? [] : attempt.writes;
-        const why = await this.#commit(attempt, writes, retries);
+        const why = await this.#commit(attempt, writes, retries, onCommitted);
         if (why === null) {
           if (turn !== null && attempt.id === null) this.#endTurn(turn, retries);
           break;
@@ -104,13 +112,21 @@ export class OptimisticTransactions {
   ): Promise<BatchResult> {
     this.#assertPossible();
     const content = contentOf(operations);
+    if (operations.some((each) => 'incr' in each))
+      return this.#batchWithSums(operations, content, options);
     const retries = new Retries(this.#requests, options);
     try {
       for (;;) {
-        const { txn, why, values } = await this.#send(content, retries);
-        if (why?.reason === 'changed') throw conditionFailed(why);
+        const result = await this.#send(content, retries);
+        const { txn, why, values } = result;
+        if (why?.reason === 'changed') throw conditionFailed(why.name);
         const isComplete = values.length === content.reads.filter(isOpenRead).length;
-        if (why === null && isComplete) return { id: txn, values: valuesOf(operations, values) };
+        if (why === null && isComplete)
+          return {
+            ...(await this.#writtenBy(content, result)),
+            values: valuesOf(operations, values),
+            sums: [],
+          };
         // The batch committed but its values are missing: a node that gets a request again remembers only the
         // outcome. A batch with writes must not run twice, so it fails; one that only reads is retried.
         if (why === null && content.writes.length > 0) throw valuesLost(txn);
@@ -119,6 +135,47 @@ export class OptimisticTransactions {
     } catch (error) {
       throw retries.explain(error);
     }
+  }
+
+  /** An increment has to read its key, so the batch runs like a callback, again after each conflict. */
+  async #batchWithSums(
+    operations: readonly BatchOperation[],
+    content: Content,
+    options: TransactionOptions,
+  ): Promise<BatchResult> {
+    let committed: Pick<ResultOf<'transacted'>, 'txn' | 'written'> = { txn: '' };
+    const callback = async (tx: Attempt) => {
+      const increments = operations.filter((each) => 'incr' in each);
+      const keys = [...content.reads.map(({ key }) => key), ...increments.map(({ incr }) => incr)];
+      const found = await Promise.all(keys.map(async (key) => ({ key, ...(await tx.get(key)) })));
+      for (const [at, { key, version }] of content.reads.entries())
+        if (version !== null && version !== (found[at]?.version?.index ?? 0))
+          throw conditionFailed(key);
+      const sums = await Promise.all(
+        increments.map(({ incr, by, ...ttl }) => tx.incr(incr, by, ttl)),
+      );
+      const summed = new Set(increments.map(({ incr }) => incr));
+      for (const write of content.writes) if (!summed.has(write.key)) tx.add(write);
+      const gets = operations.filter((each) => 'get' in each);
+      const byKey = new Map(found.map((each) => [each.key, withJson(each.key, each)]));
+      return { sums, values: gets.flatMap(({ get }) => byKey.get(get) ?? []) };
+    };
+    const results = await this.run(callback, options, (result) => {
+      committed = result;
+    });
+    return { ...(await this.#writtenBy(content, committed)), ...results };
+  }
+
+  async #writtenBy(
+    { writes }: Content,
+    { txn, written = [] }: Pick<ResultOf<'transacted'>, 'txn' | 'written'>,
+  ) {
+    const partitions = await this.#requests.partitions();
+    const versions = new Map(written.map(({ group, index }) => [group, { index }]));
+    return {
+      id: txn,
+      versions: writes.map(({ key }) => versions.get(groupOfKey(key, partitions)) ?? null),
+    };
   }
 
   /** Throws if no transaction can start here. Called before the callback runs. */
@@ -138,12 +195,16 @@ export class OptimisticTransactions {
     attempt: Attempt,
     writes: readonly TransactionWrite[],
     retries: Retries,
+    onCommitted: OnCommitted | undefined,
   ): Promise<AbortCause | null> {
     if (writes.length === 0 && attempt.hasSeenOneMoment) return null;
     retries.assertTime();
-    const { txn, why } = await this.#send({ reads: attempt.reads, writes }, retries);
-    if (why === null && writes.length > 0) attempt.id = txn;
-    return why;
+    const awaitsVersions = onCommitted !== undefined;
+    const result = await this.#send({ reads: attempt.reads, writes, awaitsVersions }, retries);
+    if (result.why !== null || writes.length === 0) return result.why;
+    attempt.id = result.txn;
+    onCommitted?.(result);
+    return null;
   }
 
   /**
@@ -185,7 +246,11 @@ export class OptimisticTransactions {
     if (anchor === undefined) throw invalid('the transaction is empty');
     const { signal } = options;
     const request = { group: anchor.group, timeoutMs: leftMs, ...(signal && { signal }) };
-    const result = await this.#requests.run({ kind: 'transact', parts }, request, budgetMs);
+    const result = await this.#requests.run(
+      { kind: 'transact', parts, ...(content.awaitsVersions && { awaitsVersions: true }) },
+      request,
+      budgetMs,
+    );
     return expectKind(result, 'transacted');
   }
 }
@@ -259,10 +324,19 @@ function contentOf(operations: readonly BatchOperation[]): Content {
     if ('get' in each) addRead({ key: each.get, version: null });
     else if ('check' in each) addRead({ key: each.check, version: logIndex(each.version) });
     else if ('put' in each)
-      addWrite({ key: each.put, value: checkValue(each.value), ttlMs: checkTtl(each) ?? 0 }, each);
+      addWrite(
+        { key: each.put, value: checkValue(each.value), ...checkExpiry(each.put, each) },
+        each,
+      );
+    // The sum is not known yet.
+    else if ('incr' in each) addWrite({ key: each.incr, value: null, ttlMs: null }, {});
     else addWrite({ key: each.del, value: null, ttlMs: 0 }, each);
   }
-  return { reads: [...reads.values()], writes: [...writes.values()] };
+  return {
+    reads: [...reads.values()],
+    writes: [...writes.values()],
+    awaitsVersions: writes.size > 0,
+  };
 }
 
 const isOpenRead = ({ version }: TransactionRead): boolean => version === null;
@@ -295,7 +369,7 @@ function valuesLost(txn: string): DsysError {
   });
 }
 
-function conditionFailed({ name }: AbortCause): DsysError {
+function conditionFailed(name: string): DsysError {
   return new DsysError({
     code: 'condition-failed',
     message: `batch: ${name} does not have the expected version`,

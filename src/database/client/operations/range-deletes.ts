@@ -1,41 +1,59 @@
 // Deletes a range of keys. Each partition takes as many log entries as it needs, one after the other, and
 // each entry says where the next one begins. So the delete is not atomic, and reaches each key once.
 
-import { startOf } from '../../../core/data/ranges.ts';
-import type { GroupId } from '../../../core/model/ids.ts';
+import type { GroupId, LogIndex } from '../../../core/model/ids.ts';
+import { intervalOf } from '../../../core/model/key-intervals.ts';
 import { forEachConcurrently } from '../../../foundation/concurrency.ts';
-import type { ScanOptions } from '../api.ts';
-import { expectKind, type Requests, type ResultOf } from '../dispatch/requests.ts';
-
-export interface RangeOptions extends Omit<ScanOptions, 'limit' | 'onUndecided'> {
-  /** Only keys below this one. */
-  readonly before?: string;
-  /** Called after each log entry, with the number of its keys. */
-  onDeleted(count: number): void;
-}
-
-export interface RangeDeleter {
-  deleteRange(options: RangeOptions): Promise<void>;
-}
+import type { Db, DeleteRangeOptions, Entry } from '../api.ts';
+import { expectKind, invalid, type Requests, type ResultOf } from '../dispatch/requests.ts';
 
 /** More would keep other clients waiting, and their rows would not stay in the processor's cache. */
 const partitionsAtOnce = 4;
 export const deletedKeysMax = 500;
 const entryMs = 2000;
+/** Concurrent single deletes: far fewer than a node accepts, but enough to share disk writes. */
+const singlesMax = 500;
 
-export function deleteInPartitions(
+/** An option that is undefined by mistake must not delete all keys. */
+export function checkRangeDelete({ prefix, after, before, consistency }: DeleteRangeOptions): void {
+  if ((prefix ?? after ?? before) === undefined)
+    throw invalid("deleteRange needs prefix, after or before; the prefix '' deletes all keys");
+  if (consistency === 'one')
+    throw invalid('deleteRange needs quorum or all: writes at one have no order yet');
+}
+
+/** Returns the number of keys. */
+export async function deleteInPartitions(
   requests: Requests,
   groups: readonly GroupId[],
-  options: RangeOptions & { readonly limit: number },
-): Promise<void> {
-  const { prefix = '', after, before = null, limit, onDeleted } = options;
-  return forEachConcurrently(groups, partitionsAtOnce, async (group) => {
-    for (let from: string | null = startOf({ prefix, after: after ?? null }); from !== null;) {
-      const operation = { kind: 'delete-range', group, prefix, from, before, limit } as const;
-      const result = await requests.run(operation, options, entryMs);
+  options: DeleteRangeOptions & { readonly limit?: number; readonly lease?: LogIndex },
+): Promise<number> {
+  const { prefix = '', after = null, before = null, limit = deletedKeysMax, lease } = options;
+  const range = { kind: 'delete-range', prefix, before, limit, ...(lease && { lease }) } as const;
+  let deleted = 0;
+  await forEachConcurrently(groups, partitionsAtOnce, async (group) => {
+    for (let from: string | null = intervalOf({ prefix, after }).from; from !== null;) {
+      const result = await requests.run({ ...range, group, from }, options, entryMs);
       const { count, next }: ResultOf<'deleted'> = expectKind(result, 'deleted');
-      onDeleted(count);
+      deleted += count;
+      options.onDeleted?.(count);
       from = next;
     }
   });
+  return deleted;
+}
+
+/** Deletes each entry with a request of its own, and returns their number. */
+export async function deleteSingly(
+  db: Pick<Db, 'del'>,
+  entries: AsyncIterable<Pick<Entry, 'key'>>,
+  { prefix, after, before, onDeleted, ...options }: DeleteRangeOptions,
+): Promise<number> {
+  let deleted = 0;
+  await forEachConcurrently(entries, singlesMax, async ({ key }) => {
+    await db.del(key, options);
+    deleted += 1;
+    onDeleted?.(1);
+  });
+  return deleted;
 }

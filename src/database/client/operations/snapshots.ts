@@ -35,7 +35,7 @@ export interface SnapshotOptions {
   readonly partitionKeys?: number;
 }
 
-export type FetchPage = (query: PageQuery, prefix: string) => Promise<Page>;
+export type FetchPage = (query: PageQuery) => Promise<Page>;
 
 /** The attempt cannot be completed, but another one may be. */
 class FailedAttempt extends Error {}
@@ -53,7 +53,7 @@ export async function readSnapshot(
     const attempt = new Attempt(requests, { ...options, name: `${options.name}/${number}` });
     try {
       await attempt.pin();
-      await read((query, prefix) => attempt.fetchPage(query, prefix));
+      await read((query) => attempt.fetchPage(query));
       return null;
     } catch (error) {
       if (!(error instanceof FailedAttempt)) throw error;
@@ -97,11 +97,11 @@ class Attempt {
     throw new FailedAttempt('the writes did not pause for long enough');
   }
 
-  async fetchPage(query: PageQuery, prefix: string): Promise<Page> {
+  async fetchPage(query: PageQuery): Promise<Page> {
     const { name, timeoutMs } = this.#options;
     const pinned = this.#pins.get(query.group);
     assert(pinned !== undefined, 'every partition is pinned');
-    const scan = { kind: 'scan', ...query, prefix, pin: { name, index: pinned.index } } as const;
+    const scan = { kind: 'scan', ...query, pin: { name, index: pinned.index } } as const;
     const response = this.#ask(scan, timeoutMs).catch((cause: unknown) => {
       if (pinned.holder === null || this.#formerLeaders.has(query.group)) throw cause;
       this.#formerLeaders.set(query.group, pinned.holder);

@@ -13,7 +13,9 @@ import {
   type TransactionWrite,
 } from '../../../core/model/transaction.ts';
 import { DsysError } from '../../../foundation/errors.ts';
+import { isObject } from '../../../foundation/input/arguments.ts';
 import type {
+  IncrementOptions,
   Transaction,
   TransactionDeleteOptions,
   TransactionOptions,
@@ -37,6 +39,7 @@ import {
 } from '../dispatch/requests.ts';
 import { withJson } from '../json-values.ts';
 import { checkTxCall, type TxMethod, unusedTxOption } from '../validation/checked-client.ts';
+import { checkExpiry } from './key-leases.ts';
 
 /** Values that were read at one moment. */
 export type Snapshot = readonly ReadValue[];
@@ -162,14 +165,14 @@ export class Attempt implements OpenTransaction {
   put(key: string, value: Value, options: TransactionPutOptions & ExactExpiry = {}): void {
     try {
       this.#checkCall('put', [key, value, options], options);
-      const { ttlMs, [exactExpiry]: expiresAt } = options;
+      const { [exactExpiry]: expiresAt } = options;
       const bytes = checkValue(value, 'tx.put');
-      const isKept = ttlMs === 'keep';
-      const ttl = isKept ? this.#ttlOf(key) : checkTtl(ttlMs === undefined ? {} : { ttlMs });
+      const given = checkExpiry(key, options);
+      const expiry = given.ttlMs === null ? this.#keptExpiry(key) : given;
       this.#addCondition(key, options);
       this.#replaced.add(key);
       const exact = expiresAt !== undefined && { expiresAt };
-      this.#write({ key, value: bytes, ttlMs: ttl === undefined ? 0 : ttl, ...exact });
+      this.#write({ key, value: bytes, ...expiry, ...exact });
     } catch (error) {
       this.#throw(error);
     }
@@ -186,10 +189,11 @@ export class Attempt implements OpenTransaction {
     }
   }
 
-  async incr(key: string, delta = 1, options?: unknown): Promise<number> {
+  async incr(key: string, delta = 1, options?: Pick<IncrementOptions, 'ttlMs'>): Promise<number> {
     try {
       this.#checkCall('incr', [key, delta], options);
       checkDelta(delta);
+      const ttlMs = isObject(options) ? checkTtl(options) : undefined;
       const read = this.#writes.has(key) ? null : await this.#read(key);
       if (read?.siblings?.length) throw severalValues(key);
       // During the read, an earlier increment of this key may have finished, or a later call replaced it.
@@ -201,7 +205,8 @@ export class Attempt implements OpenTransaction {
       const before = found && wholeNumber.test(text ?? '') ? Number(text) : found ? Number.NaN : 0;
       const sum = before + delta;
       if (!Number.isSafeInteger(before) || !Number.isSafeInteger(sum)) throw notANumber(key);
-      const write = { key, value: encoder.encode(String(sum)), ttlMs: this.#ttlOf(key) };
+      const expiry = found || ttlMs === undefined ? this.#keptExpiry(key) : { ttlMs };
+      const write = { key, value: encoder.encode(String(sum)), ...expiry };
       if (read !== null) this.#firstSums.set(key, write);
       if (!isReplaced) this.#write(write);
       return sum;
@@ -209,6 +214,11 @@ export class Attempt implements OpenTransaction {
       if (this.failure === null) await this.#holdBack(error);
       throw error;
     }
+  }
+
+  /** For a write of a batch, which was checked already. */
+  add(write: TransactionWrite): void {
+    this.#write(write);
   }
 
   /** False if `finish` has nothing to do, which only a simulated cluster can know of its own clients. */
@@ -293,11 +303,12 @@ export class Attempt implements OpenTransaction {
   }
 
   /**
-   * The TTL for a write with `ttlMs: 'keep'`: that of this transaction's earlier write to the key. Without
-   * one it is null, which tells the node to keep the stored value's TTL.
+   * The expiry for a write with `ttlMs: 'keep'`: that of this transaction's earlier write to the key. Without
+   * one the TTL is null, which tells the node to keep the stored value's expiry.
    */
-  #ttlOf(key: string): number | null {
-    return this.#writes.get(key)?.ttlMs ?? null;
+  #keptExpiry(key: string): Pick<TransactionWrite, 'ttlMs' | 'lease'> {
+    const { ttlMs = null, lease } = this.#writes.get(key) ?? {};
+    return lease === undefined ? { ttlMs } : { ttlMs, lease };
   }
 
   /** The result of reading a key that this transaction has written. */

@@ -1,8 +1,8 @@
 // Follows the changes of one or all partitions. Each partition is asked for what comes after the last index
 // that it has reported, so nothing is missed when its leader changes.
 //
-//   one request per leading node ─► pages ─► queue ─► the caller
-//                                            └─ full: the partitions wait
+//   one request per leading node ─► pages ─► order ─► queue ─► the caller
+//   a round: which changes are missing? ──────┘       └─ full: the partitions wait, unless a round needs them
 //
 // A partition that such a request does not serve is asked on its own, with all retries. Once it is no
 // longer busy, it shares the request for its leader again.
@@ -17,12 +17,13 @@ import {
   checkPrefix,
   expectKind,
   invalid,
-  ownValue,
   type Requests,
   type ResultOf,
+  textOf,
 } from '../dispatch/requests.ts';
 import { withJson } from '../json-values.ts';
-import { nameOfKey, parseCursor, type WatchPosition, WatchPositions } from './watch-cursor.ts';
+import { parseCursor, WatchPositions } from './watch-cursor.ts';
+import { type Reported, WatchOrder } from './watch-order.ts';
 
 /** The timeout of a request. A node responds a second before it, even if there are no changes. */
 const pollMs = 2500;
@@ -31,40 +32,38 @@ const silenceMsMax = 15_000;
 /** The same, while a majority is reachable but has no leader. With slow disks, an election takes long. */
 const electionMsMax = 60_000;
 const retryMs = 50;
-/** A watch reads no further ahead of its caller than this, plus one page for each partition. */
+/** A watch reads no further ahead of its caller than this, plus what a page or a round has for each partition. */
 const queuedBytesMax = 4 << 20;
 
-/** A change, or only a notice that a partition's position has advanced. */
-interface Item {
-  readonly group: GroupId;
-  readonly change: Omit<Change, 'cursor' | 'json'> | null;
-  /** Where to continue after this item. */
-  readonly position: WatchPosition;
-}
+/** What a request asks for: the next changes, the present index, or the index of the last missing change. */
+type Question = 'changes' | 'present' | 'missing';
 
 export class Watch implements Changes {
   readonly ready: Promise<void>;
   readonly #requests: Requests;
   readonly #options: WatchOptions;
   readonly #abort = new AbortController();
-  /** How far the caller has read in each partition, in the order of the partitions. */
+  #groups: readonly GroupId[] = [];
   readonly #positions = new WatchPositions();
-  /** How far the nodes have reported each partition. */
-  readonly #reported = new Map<GroupId, LogIndex>();
-  /** Where the watch began in each partition. */
-  readonly #starts = new Map<GroupId, WatchPosition>();
+  /** Unused with a single partition, whose log has the right order. */
+  readonly #order = new WatchOrder();
+  #isSettling = false;
+  /** How far the partitions must report before the present round ends. */
+  #targets: ReadonlyMap<GroupId, LogIndex> = new Map();
   /** The partitions in the open request for each leader. */
   readonly #shared = new Map<NodeId | null, readonly GroupId[]>();
   /** The partitions that were asked alone, and will be added to these requests. */
   readonly #returning: GroupId[] = [];
   /** False with a single partition, and with nodes that serve only one in each request. */
   #isSharing = false;
-  readonly #queue: Item[] = [];
+  #queue: Reported[] = [];
   readonly #queueMax: number;
+  /** These two include the changes that wait for a round. */
+  #queued = 0;
   #queuedBytes = 0;
   /** The next items to deliver, in reverse order, because removing the first item of a long array is slow. */
-  #head: Item[] = [];
-  /** Readers wait for new items, and writers wait for room in the queue. */
+  #head: Reported[] = [];
+  /** Readers wait for new pages, and writers wait for room in the queue. */
   #wakeReaders: (() => void)[] = [];
   #wakeWriters: (() => void)[] = [];
   #failure: unknown = null;
@@ -103,15 +102,25 @@ export class Watch implements Changes {
         await new Promise<void>((resolve) => this.#wakeReaders.push(resolve));
         continue;
       }
-      this.#positions.set(item.group, item.position);
-      this.#queuedBytes -= item.change?.value?.length ?? 0;
-      if (!this.#isFull) for (const wake of this.#wakeWriters.splice(0)) wake();
-      if (item.change !== null)
-        return {
-          done: false,
-          value: withJson(item.change.key, { ...item.change, cursor: this.cursor }),
-        };
+      return { done: false, value: this.#deliver(item) };
     }
+  }
+
+  #deliver({ group, change, isLast }: Reported): Change {
+    const { key, value, version, txn } = change;
+    this.#positions.deliver(group, change, isLast, this.#head.at(-1)?.change.txn === txn);
+    this.#queued -= 1;
+    this.#queuedBytes -= value?.length ?? 0;
+    if (!this.#isFull || !this.#hasReady) wakeAll(this.#wakeWriters);
+    const own = {
+      key,
+      value,
+      text: value && textOf(value),
+      version,
+      partition: group,
+      cursor: this.cursor,
+    };
+    return withJson(key, txn === null ? own : { ...own, txn });
   }
 
   async return(): Promise<IteratorResult<Change, undefined>> {
@@ -130,26 +139,60 @@ export class Watch implements Changes {
     if (from !== undefined && engine.clusterId === null) await engine.refreshNodes(pollMs);
     const known = from === undefined ? null : parseCursor(from, engine.clusterId, groups.length);
     this.#isSharing = groups.length > 1;
-    const present = new Map<GroupId, LogIndex>();
-    const byLeader = known === null ? [...this.#requests.byLeader(groups).values()] : [];
-    await Promise.all(byLeader.map((led) => this.#findPresent(led, present)));
-    for (const [at, group] of groups.entries()) {
-      const position = known?.[at] ?? after(present.get(group) ?? logIndex(0));
-      this.#positions.set(group, position);
-      this.#starts.set(group, position);
-      // The cursor may point into the middle of a transaction. Then request the whole transaction again, and
-      // skip the changes that were already delivered.
-      this.#reported.set(group, logIndex(position.index - (position.key === null ? 0 : 1)));
-    }
+    this.#groups = groups;
+    const present = known === null ? await this.#findIndexes('present') : null;
+    const positions = groups.map((group) => ({
+      upTo: present?.get(group) ?? logIndex(0),
+      ahead: new Map(),
+    }));
+    this.#positions.begin(groups, known ?? { positions });
+    this.#order.resumed = known?.txn;
     this.#follow(groups);
   }
 
-  async #findPresent(groups: readonly GroupId[], present: Map<GroupId, LogIndex>): Promise<void> {
-    const { pages, unserved } = await this.#askTogether(groups, null);
-    for (const { group, upTo } of pages) present.set(group, upTo);
+  /** Asks the leaders of all partitions, which confirm their leadership and wait for open transactions. */
+  async #findIndexes(question: Question): Promise<Map<GroupId, LogIndex>> {
+    const indexes = new Map<GroupId, LogIndex>();
     const askAlone = async (group: GroupId) =>
-      present.set(group, (await this.#ask(group, null)).upTo);
-    await Promise.all(unserved.map(askAlone));
+      indexes.set(group, (await this.#ask(group, question)).upTo);
+    const askLeader = async (led: readonly GroupId[]) => {
+      const { pages, unserved } = await this.#askTogether(led, question);
+      for (const { group, upTo } of pages) indexes.set(group, upTo);
+      await Promise.all(unserved.map(askAlone));
+    };
+    await Promise.all(Array.from(this.#requests.byLeader(this.#groups).values(), askLeader));
+    return indexes;
+  }
+
+  /** Runs rounds until all changes are in the queue. */
+  async #settle(): Promise<void> {
+    if (this.#isSettling) return;
+    this.#isSettling = true;
+    const round = async () => {
+      this.#targets = await this.#findIndexes('missing');
+      wakeAll(this.#wakeWriters);
+      await this.#waitWhile(this.#wakeReaders, () => this.#isAwaited(this.#targets.keys()));
+    };
+    while (!this.#order.isEmpty && !this.#abort.signal.aborted) {
+      const settled = await this.#order.settle(round);
+      if (!this.#abort.signal.aborted) this.#queue = this.#queue.concat(settled);
+      wakeAll(this.#wakeReaders);
+      if (this.#isFull)
+        await this.#waitWhile(this.#wakeWriters, () => this.#isFull && this.#hasReady);
+    }
+    this.#isSettling = false;
+  }
+
+  /** True if the present round lacks changes of one of these partitions. */
+  #isAwaited(groups: Iterable<GroupId>): boolean {
+    const isBehind = (group: GroupId) =>
+      this.#positions.reportedOf(group) < (this.#targets.get(group) ?? 0);
+    return Iterator.from(groups).some(isBehind);
+  }
+
+  async #waitWhile(waiting: (() => void)[], holds: () => boolean): Promise<void> {
+    while (holds() && !this.#abort.signal.aborted)
+      await new Promise<void>((resolve) => waiting.push(resolve));
   }
 
   /** An open request for the same leader is replaced, so that partitions come together after a failover. */
@@ -164,23 +207,23 @@ export class Watch implements Changes {
 
   async #followTogether(leader: NodeId | null, groups: readonly GroupId[]): Promise<void> {
     this.#shared.set(leader, groups);
-    const afters = groups.map((group) => this.#reportedOf(group));
-    const { pages, unserved } = await this.#askTogether(groups, afters);
+    const { pages, unserved } = await this.#askTogether(groups, 'changes');
     if (this.#shared.get(leader) !== groups || this.#abort.signal.aborted) return;
     this.#shared.delete(leader);
     // In a bulk write, one response cannot hold all changes, and the node may drop them before it is asked
     // again. With more changes than partitions, a request for each costs less than the changes do.
-    const isBulk = pages.reduce((sum, { changes }) => sum + changes.length, 0) > this.#starts.size;
+    const isBulk =
+      pages.reduce((sum, { changes }) => sum + changes.length, 0) > this.#groups.length;
     const alone = isBulk ? groups : unserved;
-    await this.#enqueue(pages);
+    await this.#enqueue(pages, groups);
     for (const group of alone) this.#followAlone(group).catch((error) => this.#fail(error));
     this.#follow(groups.filter((group) => !alone.includes(group)));
   }
 
   async #followAlone(group: GroupId): Promise<void> {
     for (let isAlone = true; isAlone && !this.#abort.signal.aborted;) {
-      const { upTo, changes } = await this.#ask(group, this.#reportedOf(group));
-      await this.#enqueue([{ group, upTo, changes }]);
+      const { upTo, changes } = await this.#ask(group, 'changes');
+      await this.#enqueue([{ group, upTo, changes }], [group]);
       isAlone = !this.#isSharing || changes.length > 1;
     }
     // Many return in the same turn, and each on its own would replace the leader's request.
@@ -188,37 +231,30 @@ export class Watch implements Changes {
       this.#requests.platform.nextTurn(() => this.#follow(this.#returning.splice(0)));
   }
 
-  #reportedOf(group: GroupId): LogIndex {
-    return this.#reported.get(group) ?? logIndex(0);
-  }
-
-  /** Resolves when the queue has room for more. */
-  async #enqueue(pages: readonly GroupChangeList[]): Promise<void> {
-    for (const { group, upTo, changes } of pages) {
-      const from = this.#starts.get(group) ?? after(logIndex(0));
-      const skipped = deliveredBefore(changes, from);
+  /** Resolves when the partitions `asked` may be asked again. */
+  async #enqueue(pages: readonly GroupChangeList[], asked: readonly GroupId[]): Promise<void> {
+    for (const page of pages) {
+      const changes = this.#positions.report(page);
       for (const [at, { key, value, version, txn }] of changes.entries()) {
-        if (at < skipped) continue;
+        this.#queued += 1;
         this.#queuedBytes += value?.length ?? 0;
+        const change = { key, value: value && new Uint8Array(value), version, txn };
         const isLast = changes[at + 1]?.version.index !== version.index;
-        const position = { index: version.index, key: isLast ? null : nameOfKey(key) };
-        const change = { key, ...ownValue(value), version, partition: group };
-        this.#queue.push({ group, position, change: txn === null ? change : { ...change, txn } });
+        if (this.#groups.length === 1) this.#queue.push({ group: page.group, change, isLast });
+        else this.#order.add({ group: page.group, change, isLast });
       }
-      this.#reported.set(group, upTo);
-      // A replica that is behind must not move the cursor back to before that transaction.
-      if (upTo >= from.index) this.#queue.push({ group, position: after(upTo), change: null });
     }
-    for (const wake of this.#wakeReaders.splice(0)) wake();
-    if (this.#isFull) await new Promise<void>((resolve) => this.#wakeWriters.push(resolve));
+    this.#settle().catch((error: unknown) => this.#fail(error));
+    wakeAll(this.#wakeReaders);
+    if (this.#isFull)
+      await this.#waitWhile(this.#wakeWriters, () => this.#isFull && !this.#isAwaited(asked));
   }
 
-  /** One attempt for all of these partitions. `indexes` are where they continue; null for the present. */
-  async #askTogether(groups: readonly GroupId[], indexes: readonly LogIndex[] | null) {
+  /** One attempt for all of these partitions. */
+  async #askTogether(groups: readonly GroupId[], question: Question) {
     const [group, ...others] = groups;
     if (group === undefined || !this.#isSharing) return { pages: [], unserved: groups };
-    const own = this.#operation(group, indexes?.[0] ?? null);
-    const operation = { ...own, others, ...(indexes && { afters: indexes.slice(1) }) };
+    const operation = this.#operation(group, question, others);
     const result = await this.#request(operation, undefined).catch(ignoreFailure);
     if (result === null) return { pages: [], unserved: groups };
     if (result.unserved === undefined) this.#isSharing = false;
@@ -226,15 +262,26 @@ export class Watch implements Changes {
     return { pages: [{ group, upTo, changes }, ...pages], unserved };
   }
 
-  #operation(group: GroupId, after: LogIndex | null): WatchOperation {
+  #operation(group: GroupId, question: Question, others?: readonly GroupId[]): WatchOperation {
     const { key, prefix = '' } = this.#options;
     const what = key === undefined ? 'prefix' : 'key';
-    return { kind: 'watch', group, what, text: key ?? prefix, after };
+    const own = {
+      kind: 'watch',
+      group,
+      what,
+      text: key ?? prefix,
+      after: null,
+      ...(others && { others }),
+    } as const;
+    const after = this.#positions.reportedOf(group);
+    const afters = others?.map((each) => this.#positions.reportedOf(each));
+    if (question === 'changes') return { ...own, after, ...(afters && { afters }) };
+    return question === 'missing' ? { ...own, known: [after, ...(afters ?? [])] } : own;
   }
 
-  /** Requests the changes after an index, and retries until a replica responds. */
-  async #ask(group: GroupId, after: LogIndex | null): Promise<ResultOf<'changes'>> {
-    const operation = this.#operation(group, after);
+  /** Asks one partition, and retries until a replica responds. */
+  async #ask(group: GroupId, question: Question): Promise<ResultOf<'changes'>> {
+    const operation = this.#operation(group, question);
     const { platform } = this.#requests;
     const startedAt = platform.nowMs();
     let givesUpAt = startedAt + silenceMsMax;
@@ -245,8 +292,9 @@ export class Watch implements Changes {
         if (!(error instanceof DsysError) || this.#abort.signal.aborted) throw error;
         if (error.details.reason === 'no-leader')
           givesUpAt = Math.min(platform.nowMs() + silenceMsMax, startedAt + electionMsMax);
-        // Only the leader knows where a new watch begins. Another replica could present old changes as new.
-        const mayBeElsewhere = after !== null && ['compacted', 'unavailable'].includes(error.code);
+        // Only the leader knows the present. Another replica could present old changes as new.
+        const mayBeElsewhere =
+          question === 'changes' && ['compacted', 'unavailable'].includes(error.code);
         const other = mayBeElsewhere ? await this.#askReplicas(operation) : null;
         if (other !== null) return other;
         // A replica that does not respond may still have the changes, but it may also never return.
@@ -284,8 +332,11 @@ export class Watch implements Changes {
   }
 
   get #isFull(): boolean {
-    const items = this.#head.length + this.#queue.length;
-    return items >= this.#queueMax || this.#queuedBytes >= queuedBytesMax;
+    return this.#queued >= this.#queueMax || this.#queuedBytes >= queuedBytesMax;
+  }
+
+  get #hasReady(): boolean {
+    return this.#head.length + this.#queue.length > 0;
   }
 
   /** The cursor has one position when watching a key, and one per partition when watching a prefix. */
@@ -300,23 +351,13 @@ export class Watch implements Changes {
 
   #stop(): void {
     this.#abort.abort();
-    for (const wake of [...this.#wakeReaders.splice(0), ...this.#wakeWriters.splice(0)]) wake();
+    wakeAll(this.#wakeReaders);
+    wakeAll(this.#wakeWriters);
   }
 }
 
-function after(index: LogIndex): WatchPosition {
-  return { index, key: null };
-}
-
-/** Counts the changes at the start of the list that the caller has already received. */
-function deliveredBefore(
-  changes: ResultOf<'changes'>['changes'],
-  { index, key }: WatchPosition,
-): number {
-  if (key === null) return 0;
-  return (
-    1 + changes.findIndex((each) => each.version.index === index && nameOfKey(each.key) === key)
-  );
+function wakeAll(waiting: (() => void)[]): void {
+  for (const wake of waiting.splice(0)) wake();
 }
 
 function interrupted(): DsysError {

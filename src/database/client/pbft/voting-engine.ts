@@ -102,7 +102,7 @@ export class VotingEngine implements Engine {
       },
       // Nothing to do: pending requests are sent again as soon as there is a connection.
       onDown: () => undefined,
-      onAnswer: (attempt, result) => this.#onAnswer(attempt, result),
+      onAnswer: (attempt, { result }) => this.#onAnswer(attempt, result),
     });
     this.nodes = this.#pool.nodes;
   }

@@ -32,10 +32,15 @@ import type {
   ConflictOptions,
   Db,
   DeleteOptions,
+  DeleteRangeOptions,
+  ExpiryOptions,
+  IncrementOptions,
+  LeaseOptions,
   LeaveOptions,
   LockOptions,
   PutOptions,
   QueryOptions,
+  RangeOptions,
   ReadOptions,
   ReplicasOptions,
   ScanOptions,
@@ -59,6 +64,16 @@ const fence = typeCheck(
 );
 const timeoutMs = milliseconds;
 const ttlMs = milliseconds;
+const expiry: OptionChecks<ExpiryOptions> = {
+  ttlMs: (given, ...names) => (given === 'keep' ? undefined : ttlMs(given, ...names)),
+  /** A lease that is undefined by mistake would let the key live forever. */
+  lease: evenIfUndefined(
+    typeCheck(
+      'a lease, or its id',
+      (given) => typeof (isObject(given) ? given.id : given) === 'number',
+    ),
+  ),
+};
 /** A missing key has no version, so `read.version?.index` would make the write unconditional. */
 const ifVersion = evenIfUndefined(
   typeCheck('the index of a version, or 0 for no value', (given) => typeof given === 'number'),
@@ -73,6 +88,7 @@ const read: OptionChecks<ReadOptions> = {
   fence,
   signal,
 };
+const range: OptionChecks<RangeOptions> = { ...read, prefix, after: key, before: key };
 const write: OptionChecks<DeleteOptions> = { ...read, ifVersion, context: anObject };
 const query = optionsOf<QueryOptions>({ timeoutMs });
 const allNodes = optionsOf<AllNodesOptions>({ timeoutMs, except: anArray });
@@ -86,8 +102,9 @@ const batchForms = Object.entries<readonly [Record<string, Check>, Record<string
   check: [{ check: key, version: aNumber }],
   put: [
     { put: key, value },
-    { ttlMs, ifVersion },
+    { ...expiry, ifVersion },
   ],
+  incr: [{ incr: key }, { by: aNumber, ttlMs }],
   del: [{ del: key }, { ifVersion }],
 }).map(([kind, [required, others]]) => {
   const names = Object.keys({ ...required, ...others });
@@ -101,7 +118,7 @@ const operations: Check = (given, name, owner) => {
     if (form === undefined)
       throw wrongArgument(
         `${owner}: each operation`,
-        'an object with get, check, put or del',
+        'an object with get, check, put, incr or del',
         isObject(each) ? Object.keys(each).join(', ') : each,
       );
     for (const [field, check] of form.required) check(Reflect.get(each, field), field, owner);
@@ -117,19 +134,30 @@ type Signatures<Method extends string> = Readonly<Record<Method, Readonly<Record
 export type DbMethod = Extract<keyof Db, string>;
 
 export const dbSignatures: Signatures<DbMethod> = {
-  put: { key, value, options: optionsOf<PutOptions>({ ...write, ttlMs }) },
+  put: { key, value, options: optionsOf<PutOptions>({ ...write, ...expiry }) },
   get: { key, options: optionsOf<ReadOptions>(read) },
   del: { key, options: optionsOf<DeleteOptions>(write) },
-  incr: { key, delta: optional(aNumber), options: optionsOf<ReadOptions>(read) },
+  incr: { key, delta: optional(aNumber), options: optionsOf<IncrementOptions>({ ...read, ttlMs }) },
   scan: {
     options: optionsOf<ScanOptions>({
-      ...read,
-      prefix,
-      after: key,
+      ...range,
+      reverse: aBoolean,
       limit: aNumber,
       onUndecided: aFunction,
     }),
   },
+  count: { options: optionsOf({ ...range, onUndecided: aFunction }) },
+  deleteRange: {
+    // A prefix or bound that is undefined by mistake would delete more than was meant.
+    options: optionsOf<DeleteRangeOptions>({
+      ...read,
+      prefix: evenIfUndefined(prefix),
+      after: evenIfUndefined(key),
+      before: evenIfUndefined(key),
+      onDeleted: aFunction,
+    }),
+  },
+  lease: { options: optionsOf<LeaseOptions>({ ttlMs, signal }) },
   transaction: { callback: aFunction, options: attempts },
   batch: { operations, options: attempts },
   lock: { name: aString, options: locking },
@@ -165,11 +193,6 @@ export const dbSignatures: Signatures<DbMethod> = {
   close: {},
 };
 
-const ttlOrKeep = typeCheck(
-  "a number of milliseconds or 'keep'",
-  (given) => typeof given === 'number' || given === 'keep',
-);
-
 export type TxMethod = Exclude<keyof Transaction, 'id'>;
 
 const txSignatures: Signatures<TxMethod> = {
@@ -180,8 +203,13 @@ const txSignatures: Signatures<TxMethod> = {
 };
 
 const txDelete: OptionChecks<TransactionDeleteOptions> = { ifVersion };
-const txPut: OptionChecks<TransactionPutOptions> = { ifVersion, ttlMs: ttlOrKeep };
-export const txOptions: Signatures<TxMethod> = { get: {}, put: txPut, del: txDelete, incr: {} };
+const txPut: OptionChecks<TransactionPutOptions> = { ifVersion, ...expiry };
+export const txOptions: Signatures<TxMethod> = {
+  get: {},
+  put: txPut,
+  del: txDelete,
+  incr: { ttlMs },
+};
 
 /** The transaction calls this itself, because it must learn of the errors of calls that are not awaited. */
 export function checkTxCall(method: TxMethod, args: readonly unknown[], options: unknown): void {

@@ -7,17 +7,11 @@
 
 import type { Ready } from '../../../core/contract.ts';
 import { type GroupId, groupId, logIndex } from '../../../core/model/ids.ts';
-import type { Change } from '../../../core/model/operation.ts';
-import {
-  nameOfKey,
-  parseCursor,
-  type WatchPosition,
-} from '../../../database/client/operations/watch-cursor.ts';
 import { corruptions } from '../../../foundation/faults/fault.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import { checkConvergence, checkHistory } from '../../../verification/checkers/check.ts';
 import { stepBudget } from '../../../verification/checkers/result.ts';
-import type { ClientRecorder, Recorded, RecordedWatch } from '../clients/recorder.ts';
+import type { ClientRecorder, Recorded } from '../clients/recorder.ts';
 import type { Workload } from '../clients/workload.ts';
 import { dotName, valueText } from '../invariants/commits.ts';
 import { stateHashOf } from '../invariants/equal-states.ts';
@@ -27,7 +21,6 @@ import type { Acknowledged, MergedOnce } from '../invariants/merge-rules.ts';
 import { type ReplicaView, replicasOf } from '../invariants/observations.ts';
 import { JustifiedStatements, StoredBeforeSent } from '../invariants/pbft-messages.ts';
 import { NewViewIsComplete, OneBatchPerPlace, PreparedIsKept } from '../invariants/pbft-rules.ts';
-import type { References } from '../invariants/reference.ts';
 import type { ExactlyOnce } from '../invariants/responses.ts';
 import { SnapshotInstants } from '../invariants/snapshots.ts';
 import type { LockHolders } from '../invariants/transaction-rules.ts';
@@ -40,10 +33,11 @@ import {
 } from '../observers/coverage.ts';
 import type { MachineView, Observer } from '../observers/observers.ts';
 import { type Coverage, Violation } from '../outcome.ts';
-import { bytesOf, textOf } from '../plans/generate-operations.ts';
+import { bytesOf } from '../plans/generate-operations.ts';
 import type { Plan } from '../plans/plan.ts';
 import { checkCarts, checkCounters, checkKeys, checkWeakReads } from './histories.ts';
 import { misplacementIn, reachableMachines } from './placement.ts';
+import { checkScans, checkWatches } from './watches.ts';
 
 /** How long a value may outlive its TTL when all clocks are correct. */
 const expiryMsMax = 3000;
@@ -105,7 +99,12 @@ export function createChecks(plan: Plan): Checks {
       coverage.counts.count('check transactions undecided', transactions.undecided);
       const changes = checkWatches(recorder, invariants.references);
       coverage.counts.count('check changes watched', changes);
+      coverage.counts.count(
+        'check scans with a cursor',
+        checkScans(recorder, invariants.references),
+      );
       checkHolds(recorder, invariants.holders);
+      for (const flaw of recorder.flaws) throw flaw;
     },
     coverage() {
       countRetries(coverage.counts, invariants);
@@ -146,7 +145,7 @@ function countRetries(counts: Counts, { exactlyOnce, mergedOnce, outcomes }: Inv
   counts.set('rare dot proposed twice', mergedOnce.repeated);
 }
 
-// Checks at the end of a run what clients saw of transactions, locks and watches.
+// Checks at the end of a run what clients saw of transactions and locks.
 
 /** Limits the checker's search. Each unit is a thousand steps. */
 const questionsMax = 400;
@@ -189,64 +188,6 @@ function checkHolds({ holds }: Pick<ClientRecorder, 'holds'>, { expired }: LockH
     const facts = `the lease ${lease} expired at tick ${end}, but its client relied on it until ${until}`;
     throw new Violation('leases', facts);
   }
-}
-
-/** Checks that each watch delivered all changes between its cursors, in order. */
-function checkWatches(
-  { watches }: Pick<ClientRecorder, 'watches'>,
-  references: References,
-): number {
-  let changes = 0;
-  for (const watch of watches) {
-    changes += watch.changes.length;
-    const from = positionsIn(watch.from);
-    const to = positionsIn(watch.to);
-    for (const [at, start] of from.entries())
-      checkPartition(watch, references, [groupId(at + 1), start, to[at] ?? start]);
-  }
-  return changes;
-}
-
-function checkPartition(
-  { prefix, changes }: RecordedWatch,
-  references: References,
-  [group, from, to]: readonly [GroupId, WatchPosition, WatchPosition],
-): void {
-  const all = references.changesBetween(group, logIndex(from.index - 1), to.index);
-  if (all === null) return;
-  const matching = all.filter(({ key }) => key.startsWith(prefix));
-  const expected = matching
-    .slice(countUpTo(from, matching), countUpTo(to, matching))
-    .map(({ key, version, value }) => `${key} ${version.index} ${textOf(value)}`);
-  const known = new Set(expected);
-  const got = changes
-    .map(({ key, index, text }) => `${key} ${index} ${text}`)
-    .filter((each) => known.has(each));
-  if (got.join('\n') === expected.join('\n')) return;
-  const missing = expected.find((each) => !got.includes(each));
-  const found = missing === undefined ? 'in the wrong order, or twice' : `without ${missing}`;
-  const range = `from ${from.index} to ${to.index}`;
-  const facts = `group ${group}: a watch of ${prefix}* got the changes ${range} ${found}`;
-  throw new Violation('watch', facts, { group });
-}
-
-/** Counts the changes that a watch has delivered when it is at this position. */
-function countUpTo({ index, key }: WatchPosition, changes: readonly Change[]): number {
-  const next = changes.findIndex(({ version }) => version.index > index);
-  const whole = next < 0 ? changes.length : next;
-  if (key === null) return whole;
-  return (
-    1 + changes.findIndex((each) => each.version.index === index && nameOfKey(each.key) === key)
-  );
-}
-
-/**
- * Parses the cursor of a watch into one position for each partition. No cluster id is passed, because the
- * cursor of a simulated client always contains one.
- */
-function positionsIn(cursor: string): readonly WatchPosition[] {
-  const partitions = cursor.split('.').length;
-  return parseCursor(cursor, null, partitions);
 }
 
 // Checks the state of the cluster at the end of a run: replicas are equal, and writes had the

@@ -12,12 +12,15 @@ import type {
   ConflictOptions,
   Db,
   DeleteOptions,
+  DeleteRangeOptions,
   IncrementOptions,
+  LeaseOptions,
   LeaveOptions,
   LockOptions,
   NodeAddress,
   PutOptions,
   QueryOptions,
+  RangeOptions,
   ReadOptions,
   ScanOptions,
   TransactionOptions,
@@ -85,7 +88,7 @@ export class SimulatedClients {
     });
   }
 
-  open(options: ClientOptions): SimulatedDb {
+  open(options: ClientOptions): Db {
     return this.usage.watch(this.openDatabase(options));
   }
 
@@ -371,6 +374,9 @@ interface OptionsOf {
   readonly del: DeleteOptions;
   readonly incr: IncrementOptions;
   readonly scan: ScanOptions;
+  readonly count: RangeOptions;
+  readonly deleteRange: DeleteRangeOptions;
+  readonly lease: LeaseOptions;
   readonly transaction: TransactionOptions;
   readonly batch: TransactionOptions;
   readonly lock: LockOptions;
@@ -394,8 +400,6 @@ interface OptionsOf {
  * lacks. `replicas` is left out, because calling it would change what every existing seed does. `status`
  * is compared with real requests by test/database/status.
  */
-export type SimulatedDb = Db & Pick<Database, 'deleteRange'>;
-
 type Method = Exclude<keyof Db, 'close' | 'replicas' | 'status' | symbol>;
 type Names<Options> = Readonly<Record<keyof Options, true>>;
 
@@ -406,6 +410,7 @@ const read: Names<ReadOptions> = {
   fence: true,
   signal: true,
 };
+const range: Names<RangeOptions> = { ...read, prefix: true, after: true, before: true };
 const write: Names<DeleteOptions> = { ...read, ifVersion: true, context: true };
 const transaction: Names<TransactionOptions> = {
   timeoutMs: true,
@@ -417,11 +422,14 @@ const lock: Names<LockOptions> = { ttlMs: true, waitMs: true, signal: true };
 const query: Names<QueryOptions> = { timeoutMs: true };
 
 const options: { readonly [Name in Method]: Names<OptionsOf[Name]> } = {
-  put: { ...write, ttlMs: true },
+  put: { ...write, ttlMs: true, lease: true },
   get: read,
   del: write,
-  incr: read,
-  scan: { ...read, prefix: true, after: true, limit: true, onUndecided: true },
+  incr: { ...read, ttlMs: true },
+  scan: { ...range, reverse: true, limit: true, onUndecided: true },
+  count: range,
+  deleteRange: { ...range, onDeleted: true },
+  lease: { ttlMs: true, signal: true },
   transaction,
   batch: transaction,
   lock,
@@ -451,7 +459,7 @@ class Usage {
   readonly #counts = new Map<string, number>();
 
   /** Wraps the client so that its calls are counted. */
-  watch(db: SimulatedDb): SimulatedDb {
+  watch(db: Db): Db {
     const counted: Partial<Record<Method, unknown>> = {};
     for (const method of methods) {
       const call = db[method].bind(db) as (...given: readonly unknown[]) => unknown;
@@ -463,15 +471,13 @@ class Usage {
     const close = () => db.close();
     const replicas = db.replicas.bind(db);
     const status = db.status.bind(db);
-    const deleteRange = db.deleteRange.bind(db);
     return {
       ...counted,
       replicas,
       status,
-      deleteRange,
       close,
       [Symbol.asyncDispose]: close,
-    } as SimulatedDb;
+    } as Db;
   }
 
   toCoverage(): Coverage {

@@ -4,7 +4,7 @@
 
 import type { VersionVector } from '../../../core/model/ids.ts';
 import type { Consistency } from '../../../core/model/operation.ts';
-import { pick, type Random } from '../../../core/model/random.ts';
+import { pick } from '../../../core/model/random.ts';
 import type {
   Db,
   DeleteOptions,
@@ -24,8 +24,9 @@ import {
   textOf,
 } from '../plans/generate-operations.ts';
 import type { PlannedOperation } from '../plans/plan.ts';
-import type { EventLoop, SimulatedDb } from './clients.ts';
-import type { ClientRecorder, Recorded, TransactionModel } from './recorder.ts';
+import { runKeyspace } from './keyspace-runs.ts';
+import type { OperationContext, Seen } from './operation-context.ts';
+import type { Recorded, TransactionModel } from './recorder.ts';
 import { runWatch } from './watch-run.ts';
 
 /** Share of conditional writes that rely on an earlier read of the client. */
@@ -96,7 +97,10 @@ export class OperationRun {
         await runGuarded(this.#planned, this.#context, this.#options().timeoutMs);
         return;
       case 'watch':
-        await runWatch(this.#planned, this.#context);
+        await Promise.all([
+          runWatch(this.#planned, this.#context),
+          runKeyspace(this.#planned, this.#context),
+        ]);
         return;
       case 'increment':
         await this.#write('increment', Number(value ?? 1), (db, options) =>
@@ -354,36 +358,6 @@ async function succeeds<Result>(
     }
     throw error;
   }
-}
-
-/** What a client remembers of a key that it has read. */
-interface Seen {
-  readonly text: string | null;
-  /** All concurrent values. */
-  readonly texts: readonly string[];
-  /** Log index of the version; 0: the key had no value, or one that is not in the log yet. */
-  readonly index: number;
-  readonly context: VersionVector | null;
-}
-
-export interface OperationContext {
-  readonly db: SimulatedDb;
-  /** The client's id as it appears in the sessions of its writes, such as `client1`. */
-  readonly clientName: string;
-  readonly recorder: ClientRecorder;
-  /** All keys of the plan, sorted. */
-  readonly keys: readonly string[];
-  readonly memory: Map<string, Seen>;
-  readonly random: Random;
-  readonly now: () => number;
-  /** True once the faults have ended. Every operation that needs a quorum must then succeed eventually. */
-  readonly isRecovering: () => boolean;
-  readonly sleep: (ms: number) => Promise<void>;
-  readonly loop: Pick<EventLoop, 'start'>;
-  /** False: writes have no TTLs and no contexts. */
-  readonly hasWriteOptions: boolean;
-  /** Opens another client, with a session of its own. */
-  readonly openDb: () => SimulatedDb;
 }
 
 // Runs one planned transaction, and records it for the checker of its class:

@@ -2,6 +2,7 @@
 // events of a run happen at the same time, although several may happen in one tick.
 
 import type { Consistency } from '../../../core/model/operation.ts';
+import type { ScanOptions } from '../../../database/client/api.ts';
 import type { Operation } from '../../../verification/checkers/history/history.ts';
 import type { Json } from '../../../verification/checkers/history/json.ts';
 import {
@@ -9,6 +10,7 @@ import {
   type Invocation,
   Recorder,
 } from '../../../verification/workloads/recorder.ts';
+import type { Violation } from '../outcome.ts';
 
 /** What the simulator knows about an operation beyond what goes into the history. */
 interface Facts {
@@ -43,19 +45,31 @@ interface RecordedTransaction {
   readonly isKnown: boolean;
 }
 
-/** What a watch has delivered between two cursors. */
+export interface RecordedChange {
+  readonly key: string;
+  readonly index: number;
+  readonly text: string | null;
+  readonly txn?: string | undefined;
+}
+
+/** What a watch has delivered between two cursors, with the watches that have continued it. */
 export interface RecordedWatch {
   readonly prefix: string;
   readonly from: string;
-  readonly to: string;
-  readonly changes: readonly {
-    readonly key: string;
-    readonly index: number;
-    readonly text: string | null;
-  }[];
+  to: string;
+  readonly changes: RecordedChange[];
+  /** True if the cluster must keep the order across partitions. */
+  readonly isOrdered: boolean;
 }
 
-/** The period during which a client relied on a lock. `until` is in ticks, and null while it lasts. */
+/** A scan that has ended with a cursor. */
+export interface RecordedScan {
+  readonly options: ScanOptions;
+  readonly cursor: string;
+  readonly entries: readonly RecordedChange[];
+}
+
+/** The period during which a client relied on a lease. `until` is in ticks, and null while it lasts. */
 interface Hold {
   readonly lease: number;
   until: number | null;
@@ -65,7 +79,10 @@ const neverSent = { failure: null, session: null };
 
 export class ClientRecorder extends Recorder<Facts> {
   readonly watches: RecordedWatch[] = [];
+  readonly scans: RecordedScan[] = [];
   readonly holds: Hold[] = [];
+  /** What clients have found wrong with their results. */
+  readonly flaws: Violation[] = [];
   readonly #transactions = new Map<TransactionModel, Operation[]>();
   #rank = 0;
 
@@ -95,10 +112,6 @@ export class ClientRecorder extends Recorder<Facts> {
       line: operations.length + 1,
       times: [asked.call, end],
     });
-  }
-
-  addWatch(watch: RecordedWatch): void {
-    this.watches.push(watch);
   }
 
   /** Records that a client holds a lock from now until `end` is called or `lost` is aborted. */

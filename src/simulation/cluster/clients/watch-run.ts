@@ -1,64 +1,67 @@
 // Runs a planned watch: follows the changes of a prefix for a while, and often continues at its cursor.
 
-import { logIndex } from '../../../core/model/ids.ts';
-import type { Random } from '../../../core/model/random.ts';
-import type { Db } from '../../../database/client/api.ts';
+import type { Changes } from '../../../database/client/api.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { textOf } from '../plans/generate-operations.ts';
 import type { PlannedOperation } from '../plans/plan.ts';
-import type { EventLoop } from './clients.ts';
-import type { ClientRecorder } from './recorder.ts';
-
-interface WatchContext {
-  readonly db: Db;
-  readonly random: Random;
-  readonly recorder: ClientRecorder;
-  readonly sleep: (ms: number) => Promise<void>;
-  readonly loop: Pick<EventLoop, 'start'>;
-}
+import type { OperationContext } from './operation-context.ts';
+import type { RecordedWatch } from './recorder.ts';
 
 const watchMsMax = 6000;
 /** A slow watcher pauses after each change, so that its queue fills up and the nodes drop what it needs. */
 const slowShare = 0.3;
 const pauseMsMax = 1000;
 
-export async function runWatch(planned: PlannedOperation, context: WatchContext): Promise<void> {
-  const { random } = context;
+export function runWatch(
+  { key: prefix }: PlannedOperation,
+  context: OperationContext,
+): Promise<void> {
+  return allowingErrors(async () => {
+    const changes = context.db.watch({ prefix });
+    await changes.ready;
+    const recorded = beginWatch(prefix, changes.cursor, context);
+    await follow(recorded, context, changes);
+    if (context.random.chance(0.7)) await follow(recorded, context);
+  });
+}
+
+/** Faults make requests fail. The changes may also be gone, because the limits are small and nodes restart. */
+export async function allowingErrors(work: () => Promise<void>): Promise<void> {
   try {
-    const cursor = await follow(planned, context, {});
-    if (random.chance(0.7)) await follow(planned, context, { from: cursor });
+    await work();
   } catch (error) {
-    // The changes may no longer be available, because the limits are small and nodes restart.
     if (!(error instanceof DsysError)) throw error;
   }
 }
 
-/** Watches for some time, or until some changes have arrived. Returns where to continue. */
-async function follow(
-  { key: prefix }: PlannedOperation,
-  { db, random, recorder, sleep, loop }: WatchContext,
-  start: { readonly from?: string },
-): Promise<string> {
-  const watch = db.watch({ prefix, ...start });
+export function beginWatch(prefix: string, from: string, context: OperationContext): RecordedWatch {
+  const watch = { prefix, from, to: from, changes: [], isOrdered: context.isUpgraded };
+  context.recorder.watches.push(watch);
+  return watch;
+}
+
+/** Watches for some time, or until some changes have arrived. */
+export async function follow(
+  recorded: RecordedWatch,
+  { db, random, sleep, loop }: OperationContext,
+  watch: Changes = db.watch({ prefix: recorded.prefix, from: recorded.to }),
+): Promise<void> {
   await watch.ready;
-  const from = watch.cursor;
-  const changes: { key: string; index: number; text: string | null }[] = [];
   let pauseMs = random.chance(slowShare) ? random.between(50, pauseMsMax) : 0;
   loop.start(async () => {
     await sleep(random.between(100, watchMsMax));
     pauseMs = 0;
     await watch.return?.();
   });
-  const most = random.chance(0.5) ? random.between(1, 10) : Number.POSITIVE_INFINITY;
+  let left = random.chance(0.5) ? random.between(1, 10) : Number.POSITIVE_INFINITY;
   try {
-    for await (const { key, value, version } of watch) {
-      changes.push({ key, index: logIndex(version.index), text: textOf(value) });
-      if (changes.length >= most) break;
+    for await (const { key, value, version, txn } of watch) {
+      recorded.changes.push({ key, index: version.index, text: textOf(value), txn });
+      if (--left === 0) break;
       if (pauseMs > 0) await sleep(pauseMs);
     }
   } finally {
     // A watch that fails must have been complete up to its cursor too.
-    recorder.addWatch({ prefix, from, to: watch.cursor, changes });
+    recorded.to = watch.cursor;
   }
-  return watch.cursor;
 }

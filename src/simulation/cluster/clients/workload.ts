@@ -8,15 +8,18 @@
 // once more at quorum, and at all when the replicas are equal: these last reads must contain what
 // was acknowledged. Their ids are negative, unlike those of the plan.
 
+import { hasFeature } from '../../../core/model/control-row.ts';
 import { compareIds, tick } from '../../../core/model/ids.ts';
 import type { Random } from '../../../core/model/random.ts';
+import type { Db } from '../../../database/client/api.ts';
 import { type Capability, can } from '../../../database/client/capabilities.ts';
 import type { Operation } from '../../../verification/checkers/history/history.ts';
 import { hasPrefix, isObject } from '../plans/generate-operations.ts';
 import type { Plan, PlannedOperation } from '../plans/plan.ts';
-import type { EventLoop, SimulatedClients, SimulatedDb } from './clients.ts';
+import type { EventLoop, SimulatedClients } from './clients.ts';
 import { makeLibraryCalls } from './library-calls.ts';
-import { type OperationContext, OperationRun } from './operation-run.ts';
+import type { OperationContext } from './operation-context.ts';
+import { OperationRun } from './operation-run.ts';
 import { ClientRecorder, type Recorded } from './recorder.ts';
 
 /** The consistency levels at which every key is read at the end of the run. */
@@ -118,7 +121,7 @@ export class Workload {
     return this.#recorder.history();
   }
 
-  get recorder(): Pick<ClientRecorder, 'transactions' | 'watches' | 'holds'> {
+  get recorder(): Pick<ClientRecorder, 'transactions' | 'watches' | 'scans' | 'holds' | 'flaws'> {
     return this.#recorder;
   }
 
@@ -134,7 +137,7 @@ export class Workload {
   #newClient(number: number, operationsMax?: number): PlannedClient {
     const { clients, plan } = this.#options;
     const random = this.#options.random.stream(`client${number}`);
-    const openDb = (name: string): SimulatedDb =>
+    const openDb = (name: string): Db =>
       clients.open({
         name,
         clockOffMs: plan.clocks.clientsOffMs[number - 1] ?? 0,
@@ -158,6 +161,7 @@ export class Workload {
         sleep: (ms) => clients.loop.sleep(ms),
         loop: clients.loop,
         hasWriteOptions: this.#can('expiry') && this.#can('contexts'),
+        isUpgraded: hasFeature(plan.featureLevel, 'keyspace'),
       },
     });
   }
@@ -206,7 +210,7 @@ export class Workload {
 
 interface PlannedClientOptions {
   readonly name: string;
-  readonly openDb: (name: string) => SimulatedDb;
+  readonly openDb: (name: string) => Db;
   readonly operationsMax: number;
   /** When the client is closed and opened again; null: never. */
   readonly reopenAt: number | null;
@@ -222,7 +226,7 @@ class PlannedClient {
   readonly #waiting: PlannedOperation[] = [];
   readonly #running = new Set<PlannedOperation>();
   #clientName: string;
-  #db: SimulatedDb;
+  #db: Db;
   /** The number of extra clients that were opened by operations that need their own. */
   #sideClients = 0;
   #useAt: number;

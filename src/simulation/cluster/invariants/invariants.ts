@@ -59,6 +59,7 @@ import {
 } from './responses.ts';
 import {
   checkExpirations,
+  checkLeasedKeys,
   checkLockedKeys,
   checkLogTime,
   checkMarks,
@@ -105,6 +106,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
   checkRangeDeletes(references);
   checkMarks(references);
   checkExpirations(references);
+  checkLeasedKeys(references);
   checkLogTime(references);
   // The order matters. For example, RecoveryAfterCrash compares a recovered disk with the state that `disks`
   // has tracked, so it must run before `disks` replaces that state.

@@ -20,7 +20,7 @@ export function checkRangeDeletes(references: ApplyObserver): void {
 }
 
 function findMistake(
-  { prefix, from, before, limit }: RangeDelete,
+  { prefix, from, before, limit, lease }: RangeDelete,
   { count, next }: DeletedRange,
   { index, partition, changes, lockedBy }: Applied,
 ): string | null {
@@ -29,7 +29,10 @@ function findMistake(
     key >= from &&
     [before, next].every((end) => end === null || key < end);
   const { entries } = partition.scan({ prefix, after: null, limit: Number.POSITIVE_INFINITY });
-  const skipped = [...entries.map(({ key }) => key), ...lockedBy.keys()].find(isPassed);
+  const keys = entries
+    .map(({ key }) => key)
+    .filter((key) => !lease || partition.expiryOf(key)?.lease === lease);
+  const skipped = [...keys, ...lockedBy.keys()].find(isPassed);
   if (skipped !== undefined) return `passed ${skipped}, which has a value or a lock`;
   for (const { key } of changes) {
     if (!isPassed(key)) return `deleted ${key}, which is outside its range`;

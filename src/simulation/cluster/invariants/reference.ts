@@ -3,7 +3,7 @@
 // was executed, which keys it changed, and who locked them.
 
 import { isLockCommand, LockTable } from '../../../core/control/lock-table.ts';
-import { ChangeMemory } from '../../../core/data/changes.ts';
+import { ChangeMemory, type KeptChange } from '../../../core/data/changes.ts';
 import { resolverWith } from '../../../core/data/merges.ts';
 import { type ApplyResult, Partition } from '../../../core/data/partition.ts';
 import type { KeyRow } from '../../../core/model/applied-state.ts';
@@ -18,7 +18,6 @@ import {
   type Term,
 } from '../../../core/model/ids.ts';
 import { type Bounds, limits } from '../../../core/model/limits.ts';
-import type { Change } from '../../../core/model/operation.ts';
 import { transactionName } from '../../../core/model/transaction.ts';
 import { DefaultMap } from '../observers/observers.ts';
 import { type InvariantName, Violation } from '../outcome.ts';
@@ -34,7 +33,7 @@ export interface Applied {
   readonly command: DataCommand;
   readonly result: ApplyResult;
   readonly partition: Partition;
-  readonly changes: readonly Change[];
+  readonly changes: readonly KeptChange[];
   /** The key's row before a write, merge or expiry was applied. */
   readonly before: KeyRow | null;
   /** When the value of that row was to expire. */
@@ -114,7 +113,7 @@ export class References {
   }
 
   /** All changes after `from` and up to `to`; null when they are not known. */
-  changesBetween(group: GroupId, from: LogIndex, to: LogIndex): readonly Change[] | null {
+  changesBetween(group: GroupId, from: LogIndex, to: LogIndex): readonly KeptChange[] | null {
     const reference = this.#byGroup.get(group);
     if (reference === undefined) return [];
     if (reference.isLost && reference.applied < to) return null;

@@ -5,7 +5,8 @@
 import type { Partition } from '../../../core/data/partition.ts';
 import type { GroupId } from '../../../core/model/ids.ts';
 import type { Entry } from '../../../database/client/api.ts';
-import { optionalReadFields } from '../../../database/client/database.ts';
+import { optionalReadFields } from '../../../database/client/operations/ranges.ts';
+import { leaseValue } from '../clients/keyspace-runs.ts';
 import { Violation } from '../outcome.ts';
 import { textOf } from '../plans/generate-operations.ts';
 import type { Applied, ApplyObserver } from './reference.ts';
@@ -76,5 +77,7 @@ function describe({
   expiresAt,
 }: Omit<Entry, 'key' | 'text' | 'json'>): string {
   const vector = Object.entries(version.vector).sort();
-  return JSON.stringify([textOf(value), vector, siblings?.map(({ text }) => text), expiresAt]);
+  // The end of a lease depends on when it is read.
+  const end = leaseValue.test(textOf(value) ?? '') ? expiresAt !== undefined : expiresAt;
+  return JSON.stringify([textOf(value), vector, siblings?.map(({ text }) => text), end]);
 }

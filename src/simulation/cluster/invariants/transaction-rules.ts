@@ -16,8 +16,10 @@ import {
   type TransactionOutcome,
   transactionName,
 } from '../../../core/model/transaction.ts';
+import { leaseValue } from '../clients/keyspace-runs.ts';
 import type { MachineView } from '../observers/observers.ts';
 import { Violation } from '../outcome.ts';
+import { textOf } from '../plans/generate-operations.ts';
 import type { Invariant, ObservedRequest, ReplicaChange, ReplicaView } from './observations.ts';
 import type { Applied, References } from './reference.ts';
 
@@ -149,6 +151,31 @@ export function checkExpirations(references: References): void {
     if (before?.value && before.version.index === command.version) return;
     const facts = `group ${group}: ${command.key} expired at index ${index}, but had another value`;
     throw new Violation('expiry', facts, { group });
+  });
+}
+
+/** Checks that a value ends with its own lease only, and not before. `overdueAt` checks that it does end. */
+export function checkLeasedKeys(references: References): void {
+  references.onApplied(({ group, index, command, changes, partition }) => {
+    const isRelease =
+      command.kind === 'write' &&
+      command.operation.kind === 'delete-range' &&
+      'lease' in command.operation;
+    for (const { key, value, before } of changes) {
+      const [, id] = leaseValue.exec(textOf(value ?? before?.value ?? null) ?? '') ?? [];
+      if (id === undefined) continue;
+      const isEarly =
+        value === null &&
+        (command.kind === 'expire' || isRelease) &&
+        (id === '0' || references.locks.leases.get(id) !== undefined);
+      const isUnbound =
+        value !== null && id !== '0' && partition.expiryOf(key)?.lease !== Number(id);
+      if (!isEarly && !isUnbound) continue;
+      const what = isEarly
+        ? 'was deleted, although its lease has not ended'
+        : 'was written without its lease';
+      throw new Violation('leases', `group ${group}: ${key} ${what}, at index ${index}`, { group });
+    }
   });
 }
 

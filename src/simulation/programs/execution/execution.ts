@@ -8,7 +8,7 @@
 import { jumpOf } from '../../../cluster/faults/time-jump.ts';
 import { nodeId } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
-import { leaseCheckMs } from '../../../database/client/operations/leased-locks.ts';
+import { leaseCheckMs } from '../../../database/client/operations/renewed-lease.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { expectAmong, wrongArgument } from '../../../foundation/input/arguments.ts';
 import type { Location, Step } from '../../../verification/trace/steps.ts';

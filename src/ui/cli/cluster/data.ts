@@ -10,7 +10,7 @@ import { looksLikePattern, notAPattern } from '../../../cluster/data/wildcards.t
 import { expectNode } from '../../../cluster/faults/target.ts';
 import { withExplainHint } from '../../../cluster/status/failed-operations.ts';
 import type { VersionVector } from '../../../core/model/ids.ts';
-import type { Db, Fence, ReadResult } from '../../../database/client/api.ts';
+import type { Db, Fence, Lease, ReadResult } from '../../../database/client/api.ts';
 import { can } from '../../../database/client/capabilities.ts';
 import { unmergedIndex, withUnmergedVersions } from '../../../database/client/unmerged-versions.ts';
 import {
@@ -39,11 +39,12 @@ export interface DataFlags {
 
 export interface WriteFlags extends DataFlags {
   readonly 'if-version'?: number | undefined;
-  readonly ttl?: number | undefined;
+  readonly ttl?: number | 'keep' | undefined;
+  readonly lease?: Lease | number | undefined;
   readonly context?: VersionVector | undefined;
 }
 
-interface Write {
+export interface Write {
   readonly key: string;
   readonly flags: WriteFlags;
   /** A server passes its open cluster. Otherwise, the one that the flags select is opened. */
@@ -102,9 +103,10 @@ export function presentRead(
 export function putKey(write: Write, value: Uint8Array): Promise<CommandResult> {
   const { key, flags } = write;
   const expiry = flags.ttl === undefined ? {} : { ttlMs: flags.ttl };
+  const lease = flags.lease === undefined ? {} : { lease: flags.lease };
   const context = flags.context === undefined ? {} : { context: flags.context };
   return presentWrite(write, (db, options) =>
-    db.put(key, value, { ...options, ...conditionOf(flags), ...expiry, ...context }),
+    db.put(key, value, { ...options, ...conditionOf(flags), ...expiry, ...lease, ...context }),
   );
 }
 

@@ -13,7 +13,7 @@ import { hashText } from '../../../../src/foundation/wire/key-hash.ts';
 import { version } from '../responses.ts';
 
 const entry = (key: string): ScanEntry => ({ key, value: new Uint8Array(), version: version(1) });
-const byCodeUnit = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
+const byBytes = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
 
 /** Partitions that answer in pages of at most `pageMax` entries. */
 function pager(keys: readonly string[], partitions: number, pageMax: number) {
@@ -22,10 +22,8 @@ function pager(keys: readonly string[], partitions: number, pageMax: number) {
   const fetchPage = async ({ group, after, limit }: PageQuery): Promise<Page> => {
     pages += 1;
     const rest = keys
-      .filter(
-        (key) => 1 + (hashText(key) % partitions) === group && (after === null || key > after),
-      )
-      .sort(byCodeUnit);
+      .filter((key) => 1 + (hashText(key) % partitions) === group && byBytes(key, after ?? '') > 0)
+      .sort(byBytes);
     const entries = rest.slice(0, Math.min(limit, pageMax)).map(entry);
     const next = entries.length < rest.length ? (entries.at(-1)?.key ?? null) : null;
     fetched += entries.length;
@@ -42,7 +40,11 @@ interface Merged {
 
 async function* merge({ partitions: count, ...options }: Merged) {
   const partitions = Array.from({ length: count }, (_, at) => [groupId(at + 1)]);
-  const defaults = { after: null, limit: Number.POSITIVE_INFINITY, pageEntriesMax: 1000 };
+  const defaults = {
+    range: { prefix: '', after: null },
+    limit: Number.POSITIVE_INFINITY,
+    pageEntriesMax: 1000,
+  };
   const pages = mergePartitions({ ...defaults, partitions, nextTurn: async () => {}, ...options });
   for await (const page of pages) yield* page;
 }
@@ -59,7 +61,7 @@ test('a scan returns every key once, in order, up to the limit', async () => {
       async (keys, partitions, pageMax, limit) => {
         const { fetchPage } = pager(keys, partitions, pageMax);
         const merged = await keysOf(merge({ partitions, limit, fetchPage }));
-        const sorted = [...keys].sort(byCodeUnit);
+        const sorted = [...keys].sort(byBytes);
         expect(merged).toEqual(
           limit === Number.POSITIVE_INFINITY ? sorted : sorted.slice(0, limit),
         );

@@ -132,7 +132,8 @@ export class ClientSite {
   #faultsOf(call: Call, lockMs: number): readonly CallFault[] {
     const options = 'options' in call ? call.options : undefined;
     const { timeoutMs = writeMs, ttlMs = 0 } = options ?? {};
-    for (const ms of [timeoutMs, ttlMs, lockMs]) this.#context.noteDuration(ms);
+    for (const ms of [timeoutMs, ttlMs === 'keep' ? 0 : ttlMs, lockMs])
+      this.#context.noteDuration(ms);
     const holdsLock = lockMs > 0;
     const name = `${call.method}${holdsLock ? ' with a lock' : ''}`;
     return this.#context

@@ -3,13 +3,14 @@
 import type {
   Db,
   Holder,
+  Lease,
   Lock,
   LockOptions,
   Transaction,
   Value,
 } from '../../../../database/client/api.ts';
 import { encodeIfValid, encodeValue } from '../../../../database/client/json-values.ts';
-import { ttlMsDefault } from '../../../../database/client/operations/leased-locks.ts';
+import { ttlMsDefault } from '../../../../database/client/operations/renewed-lease.ts';
 import type { Call, CallResult, InnerCall } from '../../../../verification/trace/steps.ts';
 
 export interface TracedCall<Result> {
@@ -24,6 +25,8 @@ export interface TracedCall<Result> {
 type Intercept = <Result>(call: TracedCall<Result>, lockMs: number) => Promise<Result>;
 
 const ok = (): CallResult => ({ kind: 'ok' });
+const numberOf = (value: number): CallResult => ({ kind: 'number', value });
+const tokenOf = ({ token }: Lock): CallResult => ({ kind: 'token', value: token });
 
 export function tracedDb(db: Db, intercept: Intercept): Db {
   const tracer = new CallTracer(intercept);
@@ -45,7 +48,7 @@ export function tracedDb(db: Db, intercept: Intercept): Db {
       tracer.call(
         { method: 'incr', key, delta: delta ?? 1, options: { ...options } },
         () => db.incr(key, delta, options),
-        ({ value }) => ({ kind: 'number', value }),
+        ({ value }) => numberOf(value),
       ),
     batch(given, options) {
       const operations = given.map((each) =>
@@ -55,11 +58,26 @@ export function tracedDb(db: Db, intercept: Intercept): Db {
     },
     transaction: (callback, options) => tracer.trace(transactionCall(db, callback, options)),
     lock: (name, options) =>
-      tracer.lock({ method: 'lock', name }, options, () => db.lock(name, options)),
+      tracer.hold({ method: 'lock', name }, options, () => db.lock(name, options), tokenOf),
     elect: (name, value, options) =>
-      tracer.lock({ method: 'elect', name }, options, () => db.elect(name, value, options)),
+      tracer.hold(
+        { method: 'elect', name },
+        options,
+        () => db.elect(name, value, options),
+        tokenOf,
+      ),
     scan: (options) =>
       tracer.each({ method: 'scan', ...rangeOf(options) }, db.scan(options), entryOf),
+    count: (options) =>
+      tracer.call({ method: 'count', ...rangeOf(options) }, () => db.count(options), numberOf),
+    deleteRange: (options) =>
+      tracer.call(
+        { method: 'deleteRange', ...rangeOf(options) },
+        () => db.deleteRange(options),
+        numberOf,
+      ),
+    lease: (options) =>
+      tracer.hold({ method: 'lease', name: 'of keys' }, options, () => db.lease(options)),
     watch: (options) =>
       tracer.each({ method: 'watch', ...rangeOf(options) }, db.watch(options), entryOf),
     observe: (name, options) =>
@@ -69,8 +87,8 @@ export function tracedDb(db: Db, intercept: Intercept): Db {
 
 class CallTracer {
   readonly #intercept: Intercept;
-  /** The locks that the client holds, with their TTLs. */
-  readonly #locks = new Map<Lock, number>();
+  /** The locks and leases that the client holds, with their TTLs. */
+  readonly #locks = new Map<Lock | Lease, number>();
 
   constructor(intercept: Intercept) {
     this.#intercept = intercept;
@@ -92,16 +110,17 @@ class CallTracer {
     return this.trace({ call: () => call, execute, resultOf });
   }
 
-  async lock<Held extends Lock>(
-    call: Call,
+  async hold<Held extends Lock | Lease>(
+    call: Call & { readonly name: string },
     options: LockOptions | undefined,
     request: () => Promise<Held>,
+    resultOf: (held: Held) => CallResult = ok,
   ): Promise<Held> {
-    const lock = await this.call(call, request, ({ token }) => ({ kind: 'token', value: token }));
+    const lock = await this.call(call, request, resultOf);
     this.#locks.set(lock, options?.ttlMs ?? ttlMsDefault);
     const traced = (end: () => PromiseLike<void>) => () => {
       this.#locks.delete(lock);
-      return this.call({ method: 'release', name: lock.name }, async () => end.call(lock));
+      return this.call({ method: 'release', name: call.name }, async () => end.call(lock));
     };
     return Object.assign(lock, {
       release: traced(lock.release),

@@ -2,9 +2,11 @@
 // the commands on both. Every call ends within the event that has made it, and takes no simulated time.
 
 import { EventEmitter, on } from 'node:events';
+import { precedes, sortKeys } from '../../../../core/model/key-intervals.ts';
 import type {
   Change,
   Changes,
+  Entries,
   Entry,
   PutOptions,
   ReadResult,
@@ -14,6 +16,7 @@ import type {
 } from '../../../../database/client/api.ts';
 import { textOf } from '../../../../database/client/dispatch/requests.ts';
 import { encodeValue, parseValue } from '../../../../database/client/json-values.ts';
+import { withCursor } from '../../../../database/client/scan-pages.ts';
 import type { Store, StoreTransaction } from '../../../../redis/keyspace.ts';
 import type { Guest } from '../../../guest/guest.ts';
 import type { Item, RedisData, Write } from './redis-data.ts';
@@ -50,8 +53,14 @@ export class RedisStore implements Store {
     return this.#write({ key, value: null });
   }
 
-  async *scan({ prefix = '', after = '', limit }: ScanOptions = {}): AsyncGenerator<Entry> {
-    const keys = this.#data.keys.filter((key) => key.startsWith(prefix) && key > after).sort();
+  scan(options: ScanOptions = {}): Entries {
+    return withCursor(this.#scan(options), { cursor: '' });
+  }
+
+  async *#scan({ prefix = '', after = '', limit }: ScanOptions): AsyncGenerator<Entry> {
+    const keys = sortKeys(
+      this.#data.keys.filter((key) => key.startsWith(prefix) && precedes(after, key)),
+    );
     const entries = keys.flatMap((key) => {
       const item = this.#data.get(key);
       return item === undefined ? [] : [{ key, item }];
