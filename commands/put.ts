@@ -17,7 +17,8 @@ import type { CommandResult } from '../src/ui/cli/output.ts';
 export default class Put extends DsysCommand<typeof Put> {
   static override summary = 'write a value';
   static override description =
-    "To store an empty value, pass ''. An empty stdin is refused. A put removes the TTL or lease of the key, unless it has --ttl keep.";
+    "To store an empty value, pass ''. An empty stdin is refused. " +
+    'A put removes the TTL or lease of the key, unless it has --ttl keep.';
   static override group = 'data';
   static override mayBeEmpty = ['VALUE'];
   static override args = {

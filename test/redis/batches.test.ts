@@ -1,6 +1,7 @@
 // Which commands share a transaction, which wait for each other, and for how long.
 
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { withCursor } from '../../src/database/client/scan-pages.ts';
 import { DsysError } from '../../src/foundation/errors.ts';
 import type { Store } from '../../src/redis/keyspace.ts';
 import { Gateway } from '../../src/redis/session.ts';
@@ -164,13 +165,14 @@ it.each([['keys *'], ['eval', "return redis.call('keys', '*')", '0']])(
     await send('mset a 1 z 1');
     const { scan } = store;
     let renamed: Promise<unknown> | undefined;
-    store.scan = async function* (options) {
+    async function* slowly(options = {}) {
       for await (const entry of scan.call(store, options)) {
         yield entry;
         renamed ??= other('rename z b');
         await settled();
       }
-    };
+    }
+    store.scan = (options) => withCursor(slowly(options), { cursor: '' });
     expect(await send(words.length === 1 ? words.join('') : words)).toEqual(['a', 'z']);
     expect(await renamed).toBe('OK');
   },

@@ -31,6 +31,9 @@ export async function startDsys(name: string, build: Build, nodes: number): Prom
         tally.add(key, value);
       return tally;
     },
+    scanLast: (prefix, limit) =>
+      Array.fromAsync(db.scan({ prefix, limit, reverse: true }), ({ key }) => key),
+    count: (prefix) => db.count({ prefix, timeoutMs: 60_000 }),
     async scanByCommand(prefix, file) {
       await run(file, 'scan', '--prefix', prefix, '--timeout', '1m');
       return () => tallyOf(readFileSync(file, 'utf8').trimEnd().split('\n').map(parseRow));

@@ -3,7 +3,12 @@
 import { readFileSync } from 'node:fs';
 import { devNull } from 'node:os';
 import { connect } from '../../../src/database/client/connect.ts';
-import { RangeRequest, RangeResponse, TxnRequest } from '../../../src/database/etcd/rpc.ts';
+import {
+  RangeRequest,
+  RangeRequest_SortOrder,
+  RangeResponse,
+  TxnRequest,
+} from '../../../src/database/etcd/rpc.ts';
 import { EtcdStore } from '../etcd-store.ts';
 import { GrpcChannel } from '../grpc-channel.ts';
 import { prefix as allKeys, type Data, type Pair, Tally } from './data.ts';
@@ -25,22 +30,28 @@ export async function startEtcd(version: string, nodes: number): Promise<Side> {
     runInto(file, ['etcdctl', `--endpoints=${address}`, '--command-timeout=10m', ...words], {});
   const range = async (fields: Partial<RangeRequest>) => {
     const request = RangeRequest.encode(RangeRequest.fromPartial(fields)).finish();
-    return RangeResponse.decode(await channel.call('/etcdserverpb.KV/Range', request)).kvs;
+    return RangeResponse.decode(await channel.call('/etcdserverpb.KV/Range', request));
   };
   return {
     name: store.name,
     connect: () => connect({ url: `etcd://${address}` }),
     put: (pairs) => putAll(channel, pairs),
-    get: async (key) => (await range({ key: Buffer.from(key) }))[0]?.value,
+    get: async (key) => (await range({ key: Buffer.from(key) })).kvs[0]?.value,
     load(data) {
       loaded = data.keys;
       return load(channel, data);
     },
     async scan(prefix) {
       const tally = new Tally();
-      for (const { key, value } of await range(rangeOf(prefix))) tally.add(key, value);
+      for (const { key, value } of (await range(rangeOf(prefix))).kvs) tally.add(key, value);
       return tally;
     },
+    async scanLast(prefix, limit) {
+      const sortOrder = RangeRequest_SortOrder.DESCEND;
+      const { kvs } = await range({ ...rangeOf(prefix), limit: BigInt(limit), sortOrder });
+      return kvs.map(({ key }) => `${key}`);
+    },
+    count: async (prefix) => Number((await range({ ...rangeOf(prefix), countOnly: true })).count),
     async scanByCommand(prefix, file) {
       await run(file, 'get', '--prefix', prefix);
       return () => tallyOfLines(readFileSync(file, 'utf8').trimEnd().split('\n'));

@@ -28,7 +28,6 @@ interface Measured {
   readonly p99Ms?: number;
 }
 
-const watchers = 1000;
 const goal = 2;
 const p99MsMax = 250;
 const patient = { timeoutMs: 60_000 };
@@ -72,7 +71,10 @@ class Round {
     await this.#time('scan, HTTP', all, () => side.scanOverHttp(prefix));
     await this.#time('export as JSON', all, () => side.exportJson(prefix, output));
     await this.#timeNarrowScan();
-    await this.#timeWatchers();
+    await this.#timeRanges();
+    await this.#timeOpening();
+    await this.#timeWatchers('put to a watcher of a prefix', 1, 500);
+    await this.#timeWatchers('put to 1,000 watchers of a prefix', 1000, 5);
     await rm(snapshot, { force: true });
     await this.#time('snapshot save', null, () => side.save(snapshot), {
       isNeeded: this.#isWanted('restore'),
@@ -115,14 +117,46 @@ class Round {
     );
   }
 
-  async #timeWatchers(): Promise<void> {
-    const row = 'put to 1,000 watchers of a prefix';
+  async #timeRanges(): Promise<void> {
+    const side = this.#side;
+    const { keys } = this.#data;
+    for (const [size, times] of [
+      [100, 300],
+      [keys, 3],
+    ] as const) {
+      const start = size === keys ? prefix : this.#data.prefixOf(size);
+      const numbers = Array.from({ length: 10 }, (_, at) => size - 1 - at);
+      const of = size === keys ? 'all keys' : `${size} keys`;
+      await this.#repeat(`last ten of ${of}`, times, async (row) => {
+        const found = await side.scanLast(start, 10);
+        this.#expect(
+          row,
+          found.map((key) => Number.parseInt(key.slice(prefix.length), 10)),
+          numbers,
+        );
+      });
+      await this.#repeat(`count of ${of}`, times, async (row) =>
+        this.#expect(row, await side.count(start), size),
+      );
+    }
+  }
+
+  async #timeOpening(): Promise<void> {
+    await using db = await this.#side.connect();
+    await this.#repeat('open a watch of a prefix', 300, async () => {
+      const watch = db.watch({ prefix });
+      await watch.ready;
+      await watch.return?.();
+    });
+  }
+
+  async #timeWatchers(row: string, watchers: number, times: number): Promise<void> {
     if (!this.#isWanted(row)) return;
     await using db = await this.#side.connect();
     const watches = Array.from({ length: watchers }, () => db.watch({ prefix: 'watched:' }));
     await Promise.all(watches.map(({ ready }) => ready));
     const iterators = watches.map((watch) => watch[Symbol.asyncIterator]());
-    await this.#repeat(row, 5, async (at) => {
+    await this.#repeat(row, times, async (_, at) => {
       const seen = Promise.all(iterators.map((each) => each.next()));
       const [changes] = await Promise.all([seen, db.put(`watched:${at}`, 'v', patient)]);
       if (changes.some(({ value }) => value?.key !== `watched:${at}`))
@@ -131,17 +165,22 @@ class Round {
     await Promise.all(iterators.map((each) => each.return?.()));
   }
 
-  async #repeat(row: string, times: number, work: (at: number) => Promise<void>): Promise<void> {
+  async #repeat(
+    row: string,
+    times: number,
+    work: (row: string, at: number) => Promise<void>,
+  ): Promise<void> {
+    if (!this.#isWanted(row)) return;
     const tookMs: number[] = [];
     for (let at = 0; at < times; at++) {
       const startedAt = performance.now();
-      await work(at);
+      await work(row, at);
       tookMs.push(performance.now() - startedAt);
     }
     this.measured.push({ side: this.#side.name, row, ms: median(tookMs) });
   }
 
-  #expect(row: string, found: Tally, expected: Tally): void {
+  #expect<Found>(row: string, found: Found, expected: Found): void {
     if (`${found}` !== `${expected}`)
       throw new Error(`${this.#side.name}: ${row}: ${found} instead of ${expected}`);
   }

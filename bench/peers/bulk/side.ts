@@ -19,6 +19,9 @@ export interface Side {
   /** `csv` is a file with the same data. */
   load(data: Data, csv: string): Promise<void>;
   scan(prefix: string): Promise<Tally>;
+  /** The highest keys, from the last one down. */
+  scanLast(prefix: string, limit: number): Promise<string[]>;
+  count(prefix: string): Promise<number>;
   scanByCommand(prefix: string, file: string): Promise<Result>;
   scanOverHttp(prefix: string): Promise<Result>;
   exportJson(prefix: string, file: string): Promise<Result>;

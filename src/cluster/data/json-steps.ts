@@ -1,5 +1,5 @@
-// A transaction as JSON, for `dsys txn` and HTTP: the operations of `db.batch`, alone or as `{"steps": [...]}`.
-// JSON has no bytes, so a value may have `"encoding": "base64"`, as in the results.
+// A transaction as JSON, for `dsys txn` and HTTP: the operations of `db.batch`, alone or as `{"steps":
+// [...]}`. JSON has no bytes, so a value may have `"encoding": "base64"`, as in the results.
 
 import type { BatchOperation } from '../../database/client/api.ts';
 import { dbSignatures } from '../../database/client/validation/checked-client.ts';

@@ -18,7 +18,7 @@ export function noteStreamed({ length }: readonly unknown[]): void {
   if (entries >= entriesMin) setFlagsFromString('--no-allocation-site-pretenuring');
 }
 
-/** Like `noteStreamed`, and keeps the heap from growing with the entries. That costs up to a fifth more time. */
+/** Like `noteStreamed`, and keeps the heap from growing with the entries. It costs a fifth more time. */
 export function limitHeap(page: readonly unknown[]): void {
   noteStreamed(page);
   if (entries < entriesMin || isLimited) return;

@@ -22,12 +22,13 @@ import {
   tick,
 } from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
-import { isOf, type Refusal, type Request, type Result } from '../model/operation.ts';
+import type { Refusal, Request, Result } from '../model/operation.ts';
 import { nowhere, type Reach, type RefusalFacts, refuse } from '../model/refusal.ts';
 import type { ProposeRefusal } from '../raft/contract.ts';
 import type { Outbox } from '../replicas/durability.ts';
 import { describeReach, hasQuorum, type Liveness, nameOf, reachOf } from '../replicas/liveness.ts';
 import type { Replica } from '../replicas/replica.ts';
+import { withUnresolvedAttempts } from './effects.ts';
 
 /** Who receives the response: a client, or the node that forwarded the request. */
 export type Caller =
@@ -575,27 +576,4 @@ function end(waiting: Waiting): void {
   if (waiting.hasEnded) return;
   waiting.hasEnded = true;
   waiting.wait.onEnd?.();
-}
-
-/** True for writes and for changes of the cluster: the caller must learn whether they took effect. */
-export function isChange({ operation, session }: Request): boolean {
-  return session !== null || isOf(operation, 'administration');
-}
-
-/**
- * Changes a refusal's effect from "none" to "unknown" if an earlier, forwarded attempt may still take effect
- * on another node. A refusal that the log decided, such as `condition-failed`, stays unchanged, because every
- * attempt gets that same result.
- */
-function withUnresolvedAttempts({ request, unresolved }: Call, result: Result): Result {
-  if (result.kind !== 'refused' || !isChange(request) || unresolved === 0) return result;
-  const { refusal } = result;
-  const { effect, reason } = refusal;
-  if (effect !== 'none' || isDecidedByLog(reason)) return result;
-  return { kind: 'refused', refusal: { ...refusal, effect: 'unknown' } };
-}
-
-/** True when every attempt of the write has the same result. */
-export function isDecidedByLog(reason: Refusal['reason']): boolean {
-  return reason === 'condition-failed' || reason === 'not-a-number' || reason === 'fenced';
 }

@@ -18,7 +18,8 @@ import { desiredRow } from '../placement/partition-table.ts';
 import type { Outbox } from '../replicas/durability.ts';
 import { describeReach, type Liveness, nameOfGroup, reachOf } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
-import { type Call, type Calls, isChange, isDecidedByLog } from './calls.ts';
+import type { Call, Calls } from './calls.ts';
+import { isChange, isDecidedByLog } from './effects.ts';
 
 /** How long to wait before looking for the leader again. */
 const retryTicks = 5;

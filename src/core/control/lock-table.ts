@@ -1,5 +1,5 @@
-// Locks, and the leases of the clients that hold them, await them, or hold keys. A lease is used for at most one lock: releasing
-// the lock ends the lease, so that a late copy of an earlier request finds none.
+// Locks, and the leases of the clients that hold them, await them, or hold keys. A lease is used for at most
+// one lock: releasing the lock ends the lease, so that a late copy of an earlier request finds none.
 //
 //   lease-begin ─► lease ─► lock-ask ─► holder, or queue ─► lease-end ─► the next in the queue
 //                                                              └─ expired: cooling ─► lock-open ─┘

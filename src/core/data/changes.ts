@@ -1,6 +1,7 @@
-// Keeps the latest changes of a partition in memory, for watchers and scans. Every change after the log index `floor`
-// is present. Each partition keeps an older and a newer list of changes. All partitions of a node share one
-// memory limit, and whenever new changes have filled half of it, every partition drops its older list.
+// Keeps the latest changes of a partition in memory, for watchers and scans. Every change after the log index
+// `floor` is present. Each partition keeps an older and a newer list of changes. All partitions of a node
+// share one memory limit, and whenever new changes have filled half of it, every partition drops its older
+// list.
 
 import type { StateRow } from '../model/applied-state.ts';
 import { firstWhere } from '../model/binary-search.ts';

@@ -44,8 +44,8 @@ export interface ConnectOptions {
   /** A prefix for the random client id, which makes this client easy to recognize. */
   readonly name?: string;
   /**
-   * The default level of `put`, `get`, `del`, `incr`, `scan` and `count`. A call that does not have this level uses
-   * `quorum` (docs/guide/consistency.md). Default: DSYS_CONSISTENCY, or `quorum`.
+   * The default level of `put`, `get`, `del`, `incr`, `scan` and `count`. A call that does not have this
+   * level uses `quorum` (docs/guide/consistency.md). Default: DSYS_CONSISTENCY, or `quorum`.
    */
   readonly consistency?: Consistency;
 }
@@ -174,8 +174,8 @@ export interface Entry extends JsonReadable, Pick<ReadResult, 'siblings' | 'expi
 
 export interface Entries extends AsyncIterable<Entry> {
   /**
-   * Pass as `from` to `watch`, to get exactly the changes that the scan has not shown. Throws before the first
-   * entry, at `one`, and with `compacted` if too much was written during the scan.
+   * Pass as `from` to `watch`, to get exactly the changes that the scan has not shown. Throws before the
+   * first entry, at `one`, and with `compacted` if too much was written during the scan.
    */
   readonly cursor: string;
 }
@@ -429,7 +429,9 @@ export interface Db extends AsyncDisposable {
   scan(options?: ScanOptions): Entries;
   /** The number of entries that a scan of the range would yield. */
   count(options?: Omit<ScanOptions, 'reverse' | 'limit'>): Promise<number>;
-  /** Deletes the keys of a range, and returns their number. It is not atomic, and needs a prefix or a bound. */
+  /**
+   * Deletes the keys of a range, and returns their number. It is not atomic, and needs a prefix or a bound.
+   */
   deleteRange(options: DeleteRangeOptions): Promise<number>;
   /** Begins a lease, which `put` binds keys to. */
   lease(options?: LeaseOptions): Promise<Lease>;

@@ -120,7 +120,9 @@ export class KeyOperations {
     });
   }
 
-  /** Compare-and-swap, again if another client changed the key in between. `write` returns the sum, if any. */
+  /**
+   * Compare-and-swap, again if another client changed the key in between. `write` returns the sum, if any.
+   */
   async #replace(
     call: EtcdCall,
     key: string,

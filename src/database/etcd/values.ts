@@ -51,7 +51,9 @@ export function endOfPrefix(prefix: string): Buffer {
   return end;
 }
 
-/** A zero byte stands for the first key. As an end, it stands for the end of all keys, not for an empty range. */
+/**
+ * A zero byte stands for the first key. As an end, it stands for the end of all keys, not for an empty range.
+ */
 export function rangeOf({ from, before }: Interval): { key: Buffer; rangeEnd: Buffer } {
   if (before === '\0') return { key: Buffer.of(1), rangeEnd: Buffer.of(1) };
   return { key: bytesOf(from || '\0'), rangeEnd: bytesOf(before ?? '\0') };

@@ -92,6 +92,9 @@ export const stepsField: Field = {
 export function parseBody(text: string): unknown {
   const fields = parseJsonAsTexts(text);
   if (!isObject(fields) || !('steps' in fields)) return fields;
+  const { steps } = fields;
+  if (!Array.isArray(steps) || steps.length === 0 || !steps.every(isObject))
+    throw usage('steps must be a list of objects, such as [{"put": "a", "value": "1"}]');
   return { ...fields, steps: JSON.stringify((parseKeepingDigits(text) as typeof fields).steps) };
 }
 
@@ -194,7 +197,7 @@ export function fieldsOfWords(
     if (text === undefined) throw usage(`--${name} needs a value`, '');
     given[name] = name in given ? [given[name], text].flat() : text;
   };
-  const open = endpoint.fields.filter(({ type }) => type === undefined);
+  const open = endpoint.fields.filter((field) => field.type === undefined && field !== stepsField);
   const rest = [...words];
   let hasFlags = true;
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {

@@ -1,5 +1,5 @@
-// Tests the files that `dsys copy` loads: they are read as people and spreadsheets save them, and a bad line is
-// named by its number.
+// Tests the files that `dsys copy` loads: they are read as people and spreadsheets save them, and a bad line
+// is named by its number.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -91,6 +91,11 @@ it('asks no peer while the cluster may have older nodes', () => {
   world = new World({ partitions: 2, leaders: 'together', featureLevel: 6 });
   world.lose('announce-start');
   world.runUntilLed();
-  expect(world.call(leader, scan)).toEqual({ kind: 'scanned', entries: [], next: null });
+  expect(world.call(leader, scan)).toEqual({
+    kind: 'scanned',
+    entries: [],
+    next: null,
+    indexes: [1],
+  });
   expect(world.sentCount('confirm')).toBe(0);
 });

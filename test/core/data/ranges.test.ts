@@ -27,6 +27,8 @@ function filled(...keys: readonly string[]): Script {
 const keysOf = ({ partition }: Script) =>
   partition.scan({ prefix: '', after: null, limit: 1000 }).entries.map(({ key }) => key);
 
+const byBytes = (a: string, b: string) => Buffer.compare(Buffer.from(a), Buffer.from(b));
+
 test('entries that follow each other delete the keys of the range once, and no other', async () => {
   const text = (minLength: number) =>
     fc.string({ unit: fc.constantFrom('\0', 'a', 'b', '\uffff', '😀'), minLength, maxLength: 3 });
@@ -42,8 +44,8 @@ test('entries that follow each other delete the keys of the range once, and no o
       (keys, { prefix, before, limit }) => {
         const script = filled(...keys);
         const isInside = (key: string) =>
-          key.startsWith(prefix) && (before === null || key < before);
-        const inside = keys.filter(isInside).sort();
+          key.startsWith(prefix) && (before === null || byBytes(key, before) < 0);
+        const inside = keys.filter(isInside).sort(byBytes);
         const counts = [];
         for (let from: string | null = prefix; from !== null;) {
           const { count, next } = script.write(
@@ -52,7 +54,7 @@ test('entries that follow each other delete the keys of the range once, and no o
           counts.push(count);
           from = next;
         }
-        expect(keysOf(script)).toEqual(keys.filter((key) => !isInside(key)).sort());
+        expect(keysOf(script)).toEqual(keys.filter((key) => !isInside(key)).sort(byBytes));
         const changes = script.partition.changes.after(logIndex(keys.length));
         expect(changes.map(({ key, value }) => [key, value])).toEqual(
           inside.map((key) => [key, null]),

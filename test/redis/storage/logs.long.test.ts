@@ -3,6 +3,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { exportEntries } from '../../../src/cluster/data/user-entries.ts';
 import { seededRandom } from '../../../src/core/model/random.ts';
+import { withCursor } from '../../../src/database/client/scan-pages.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
 import { Gateway } from '../../../src/redis/session.ts';
 import { storageLimits } from '../../../src/redis/storage/changes.ts';
@@ -342,15 +343,13 @@ it('an export is whole although a checkpoint replaces the log meanwhile', async 
   const { store, send } = open();
   await send(['rpush', 'queue', ...numbers(50)]);
   const scan = store.scan.bind(store);
-  const source = {
-    get: store.get.bind(store),
-    async *scan(options = {}) {
-      for await (const entry of scan(options)) {
-        if (entry.key === 'queue') await send('ltrim queue 0 4').then(settled);
-        yield entry;
-      }
-    },
-  };
+  async function* trimming(options = {}) {
+    for await (const entry of scan(options)) {
+      if (entry.key === 'queue') await send('ltrim queue 0 4').then(settled);
+      yield entry;
+    }
+  }
+  const source = { scan: (options = {}) => withCursor(trimming(options), { cursor: '' }) };
   const copy = new MemoryStore();
   for await (const page of exportEntries(source))
     for (const { key, value } of page) await copy.put(key, value);

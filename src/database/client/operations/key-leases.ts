@@ -1,6 +1,6 @@
-// Leases for keys. A key only names its lease, so a renewal touches no partition, and a watch does not see it.
-// The leader of a partition deletes the keys once its replica of the control group shows that the lease has
-// ended. A release also deletes them itself, so that they are gone when it resolves.
+// Leases for keys. A key only names its lease, so a renewal touches no partition, and a watch does not see
+// it. The leader of a partition deletes the keys once its replica of the control group shows that the lease
+// has ended. A release also deletes them itself, so that they are gone when it resolves.
 
 import { type GroupId, type LogIndex, logIndex } from '../../../core/model/ids.ts';
 import { DsysError } from '../../../foundation/errors.ts';

@@ -111,7 +111,9 @@ export class WatchPositions {
   /** In the order of the partitions. */
   readonly #lanes = new Map<GroupId, Lane>();
   readonly #texts = new Map<GroupId, string>();
-  /** Every change has a cursor, and many in a row are of one partition, so the text around its part is kept. */
+  /**
+   * Every change has a cursor, and many in a row are of one partition, so the text around its part is kept.
+   */
   #around: readonly string[] | null = null;
   #group: GroupId | null = null;
   #txn: string | undefined;

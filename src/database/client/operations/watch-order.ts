@@ -64,7 +64,9 @@ export class WatchOrder {
     else this.#begin(this.resumed === nameOfKey(txn) ? zeroTimestamp : hlc, name, reported);
   }
 
-  /** Runs a round, which must add all changes that were committed before it. Returns the next ones in order. */
+  /**
+   * Runs a round, which must add all changes that were committed before it. Returns the next ones in order.
+   */
   async settle(round: () => Promise<void>): Promise<Reported[]> {
     const settled = this.#arrived;
     await round();

@@ -32,7 +32,9 @@ const silenceMsMax = 15_000;
 /** The same, while a majority is reachable but has no leader. With slow disks, an election takes long. */
 const electionMsMax = 60_000;
 const retryMs = 50;
-/** A watch reads no further ahead of its caller than this, plus what a page or a round has for each partition. */
+/**
+ * A watch reads no further ahead of its caller than this, plus what a page or a round has for each partition.
+ */
 const queuedBytesMax = 4 << 20;
 
 /** What a request asks for: the next changes, the present index, or the index of the last missing change. */

@@ -1,7 +1,7 @@
 // Creates simulated clients: the real client library (src/database/client) on simulated time, sockets and
 // randomness.
 
-import { isDecidedByLog } from '../../../core/calls/calls.ts';
+import { isDecidedByLog } from '../../../core/calls/effects.ts';
 import { connectionId, type NodeId, nodeId } from '../../../core/model/ids.ts';
 import type { Limits } from '../../../core/model/limits.ts';
 import { isOf, type Request, type Result } from '../../../core/model/operation.ts';

@@ -87,7 +87,8 @@ async function writeChain(
   random: Random,
 ): Promise<void> {
   let [db, other] = [openDb(), openDb()];
-  for (let step = 1, steps = random.between(4, 10); step <= steps; step++) {
+  const steps = random.between(4, 10);
+  for (let step = 1; step <= steps; step++) {
     const first = random.below(6);
     const keys = Array.from({ length: pick(random, [1, 1, 3]) }, (_, at) => name + (first + at));
     const value = `chain ${name} ${step} ${keys.length}`;

@@ -25,7 +25,9 @@ export function runWatch(
   });
 }
 
-/** Faults make requests fail. The changes may also be gone, because the limits are small and nodes restart. */
+/**
+ * Faults make requests fail. The changes may also be gone, because the limits are small and nodes restart.
+ */
 export async function allowingErrors(work: () => Promise<void>): Promise<void> {
   try {
     await work();

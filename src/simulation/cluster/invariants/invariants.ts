@@ -85,6 +85,15 @@ export interface Invariants {
 
 type OtherObservers = (configurations: ConfigurationRules) => readonly Invariant[];
 
+const entryChecks = [
+  checkLockedKeys,
+  checkRangeDeletes,
+  checkMarks,
+  checkExpirations,
+  checkLeasedKeys,
+  checkLogTime,
+];
+
 /** Creates the invariants of a run. The observers in `others` are called after them. */
 export function createInvariants(plan: Plan, others: OtherObservers): Invariants {
   const { partitions } = plan;
@@ -102,12 +111,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
   const outcomes = new TransactionOutcomes(references);
   const overflows = new SiblingOverflows(references, plan.limits.siblingsMax);
   checkMerges(references, mergedOnce, plan.conflicts);
-  checkLockedKeys(references);
-  checkRangeDeletes(references);
-  checkMarks(references);
-  checkExpirations(references);
-  checkLeasedKeys(references);
-  checkLogTime(references);
+  for (const check of entryChecks) check(references);
   // The order matters. For example, RecoveryAfterCrash compares a recovered disk with the state that `disks`
   // has tracked, so it must run before `disks` replaces that state.
   const invariants: readonly Invariant[] = [

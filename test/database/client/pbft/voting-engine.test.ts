@@ -202,7 +202,7 @@ test('what PBFT does not support is refused before anything is sent', async () =
     expire: () => db.put('k', 'v', { ttlMs: 1000 }),
     'a context': () => db.put('k', 'v', { context: {} }),
     locks: () => db.get('k', { fence: held }),
-    'locks and elections': () => db.lock('name'),
+    'locks, leases and elections': () => db.lock('name'),
     elections: () => db.observe('name')[Symbol.asyncIterator]().next(),
     transactions: () => db.transaction((tx) => tx.get('k')),
     'not support transactions': () => db.batch([{ get: 'k' }]),
