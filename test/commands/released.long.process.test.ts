@@ -1,5 +1,6 @@
 // Clusters that released versions have stored open with this one, whole. The archives were written by
-// `dsys up --nodes 3 --partitions 4`, some writes, and `dsys down` of the commit or format that they are named after.
+// `dsys up --nodes 3 --partitions 4`, some writes, and `dsys down` of the commit or format that they are
+// named after.
 
 import { execFileSync } from 'node:child_process';
 import { Redis } from 'ioredis';
@@ -12,7 +13,7 @@ import {
   numbers,
   patiently as retried,
 } from '../redis/large-collections.ts';
-import { Lab } from './lab.ts';
+import { eventually, Lab } from './lab.ts';
 
 let lab: Lab;
 beforeEach(async () => {
@@ -76,6 +77,16 @@ describe.each(ways)('%s', (way) => {
     expect((await lab.succeed(['scan', ...patiently])).stdout).toBe(
       'job\tv\njob:1\tagain\nuser:1\tv\n',
     );
+    await lab.succeed(['wait', '--for', 'converged', ...patiently]);
+  });
+
+  // The nodes were killed while `put --hold` kept `held` with a TTL of an hour, and after a transaction.
+  test('the cluster with leases', async () => {
+    await open('leases', way);
+    const keys = async () => (await lab.succeed(['scan', '-q', ...patiently])).stdout;
+    expect(await keys()).toBe(way === 'started' ? 'a\nb\nc\nheld\n' : 'a\nb\nc\n');
+    await lab.succeed(['advance', '2h', ...patiently]);
+    await eventually(async () => (await keys()) === 'a\nb\nc\n');
     await lab.succeed(['wait', '--for', 'converged', ...patiently]);
   });
 

@@ -1,5 +1,6 @@
 // What a program may expect of a database, whatever its engine is: the same tests on dsys and on etcd.
 
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { Db } from '../../src/database/client/api.ts';
 import { DsysError } from '../../src/foundation/errors.ts';
@@ -94,6 +95,120 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
     expect(await scan({ prefix: 'k:' })).toEqual(keys);
     expect(await scan({ prefix: 'k:', after: 'k:0007', limit: 2 })).toEqual(['k:0008', 'k:0009']);
     expect(await scan({ after: 'k:1198' })).toEqual(['k:1199', 'l']);
+  });
+
+  test('ranges agree with a sorted list', async () => {
+    const unit = fc.constantFrom('\0', '_', 'a', '\uffee', '😀', '\u{10ffff}');
+    const text = fc.string({ unit, minLength: 1, maxLength: 3 });
+    const ranges = fc.record(
+      { prefix: fc.string({ unit, maxLength: 1 }), after: text, before: text },
+      { requiredKeys: ['prefix'] },
+    );
+    const byBytes = (a: string, b: string) => Buffer.compare(Buffer.from(a), Buffer.from(b));
+    const all = [...new Set(await fc.sample(text, { seed: 1, numRuns: 200 }))].sort(byBytes);
+    const fill = (keys: string[]) => Promise.all(keys.map((key) => db.put(key, 'v', patient)));
+    const list = (options: object) =>
+      Array.fromAsync(db.scan({ ...options, ...patient }), ({ key }) => key);
+    await using _hidden = await db.lock('hidden');
+    await fill(all);
+    const property = fc.property(ranges, fc.integer({ min: 1, max: 40 }), async (range, limit) => {
+      const { prefix, after = '', before } = range;
+      const inside = all.filter(
+        (key) =>
+          key.startsWith(prefix) &&
+          byBytes(key, after) > 0 &&
+          (!before || byBytes(key, before) < 0),
+      );
+      expect(await list(range)).toEqual(inside);
+      expect(await list({ ...range, limit, reverse: true })).toEqual(
+        inside.toReversed().slice(0, limit),
+      );
+      expect(await db.count({ ...range, ...patient })).toBe(inside.length);
+      expect(await db.deleteRange({ ...range, ...patient })).toBe(inside.length);
+      expect(await list({})).toEqual(all.filter((key) => !inside.includes(key)));
+      await fill(inside);
+    });
+    await fc.assert(property, { numRuns: 40, seed: 1 });
+  });
+
+  test('a watch continues a scan of several pages without a gap or a repeat', async () => {
+    const keys = Array.from({ length: 12_000 }, (_, at) => `k:${String(at).padStart(5, '0')}`);
+    for (let at = 0; at < keys.length; at += 100)
+      await db.batch(
+        keys.slice(at, at + 100).map((put) => ({ put, value: 'old' })),
+        patient,
+      );
+    const scan = db.scan({ prefix: 'k:', ...patient });
+    const found: string[] = [];
+    for await (const { key, text } of scan) {
+      if (found.push(text === 'old' ? key : 'wrong') > 1) continue;
+      await db.put('k:11999', 'new', patient);
+      await db.del('k:11998', patient);
+      await db.put('k:more', 'new', patient);
+    }
+    expect(found).toEqual(keys);
+    const changes = db.watch({ prefix: 'k:', from: scan.cursor });
+    for (const key of ['k:11999', 'k:11998', 'k:more'])
+      expect((await changes.next()).value.key).toBe(key);
+    await changes.return?.();
+  });
+
+  test('the keys of a lease end with it, unless they were overwritten', async () => {
+    const keys = () => Array.fromAsync(db.scan(patient), ({ key }) => key);
+    const lease = await db.lease({ ttlMs: 60_000 });
+    await db.put('a', '1', { lease, ...patient });
+    await db.batch(
+      ['b', 'c', 'd'].map((put) => ({ put, value: '1', lease })),
+      patient,
+    );
+    await db.put('b', '2', patient);
+    await db.put('c', '2', { ttlMs: 'keep', ...patient });
+    await db.incr('d', 1, { ttlMs: 3_600_000, ...patient });
+    expect(Number((await db.get('d', patient)).expiresAt)).toBeLessThan(Date.now() + 70_000);
+    await lease.release();
+    expect(await keys()).toEqual(['b']);
+    for (const ended of [lease, lease.id])
+      expect(await failure(db.put('e', '1', { lease: ended, ...patient }))).toEqual({
+        code: 'lease-lost',
+        outcome: 'failed',
+      });
+  });
+
+  test('the keys of a holder that is gone are deleted, and the holder learns of it', async () => {
+    const holder = await cluster.connect();
+    const changes = db.watch({ key: 'held' });
+    await changes.ready;
+    const lease = await holder.lease({ ttlMs: 5000 });
+    await db.put('held', 'x', { lease: lease.id, ...patient });
+    await holder.close();
+    expect((await changes.next()).value.text).toBe('x');
+    expect((await changes.next()).value.value).toBeNull();
+    expect(lease.lost.reason.code).toBe('lease-lost');
+    await changes.return?.();
+  });
+
+  test('a batch increments, and returns the versions that it has written', async () => {
+    const versionOf = async (key: string) => ({
+      index: (await db.get(key, patient)).version?.index,
+    });
+    const plain = await db.batch(
+      ['a', 'b', 'c'].map((put) => ({ put, value: '1' })),
+      patient,
+    );
+    expect(plain.versions).toEqual(await Promise.all(['a', 'b', 'c'].map(versionOf)));
+    const steps = [
+      { check: 'a', version: plain.versions[0]?.index ?? 0 },
+      { get: 'b' },
+      { incr: 'b', by: 4, ttlMs: 60_000 },
+      { put: 'a', value: '2' },
+      { incr: 'n', ttlMs: 60_000 },
+    ];
+    const result = await db.batch(steps, patient);
+    expect(result).toMatchObject({ values: [{ key: 'b', text: '1' }], sums: [5, 1] });
+    expect(result.versions).toEqual(await Promise.all(['b', 'a', 'n'].map(versionOf)));
+    const expiries = await Array.fromAsync(db.scan(patient), (each) => 'expiresAt' in each);
+    expect(expiries).toEqual([false, false, false, true]);
+    expect((await failure(db.batch(steps, patient))).code).toBe('condition-failed');
   });
 
   test('values expire', async () => {

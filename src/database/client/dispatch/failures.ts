@@ -4,6 +4,7 @@
 import { storesValue } from '../../../core/calls/heaps.ts';
 import { majority } from '../../../core/model/configuration.ts';
 import { type Consistency, isOf, type Refusal } from '../../../core/model/operation.ts';
+import { leasesOf } from '../../../core/model/request-needs.ts';
 import {
   type Advice,
   advice,
@@ -324,6 +325,8 @@ const hints: Readonly<Partial<Record<Refusal['reason'], Advice>>> = {
 function hintFor({ operation }: Call, reason: Refusal['reason']): Advice {
   if (reason === 'invalid' && operation.kind === 'watch')
     return 'use the cursor of an earlier change, or none to begin with the next one';
+  if (reason === 'overloaded' && leasesOf(operation).length > 0)
+    return 'check the id of the lease, or try again later';
   if (reason === 'memory-full' && !storesValue(operation))
     return advice`start the nodes that are down, or ${largerHeap}`;
   return hints[reason] ?? '';

@@ -257,7 +257,10 @@ export class Watch implements Changes {
     const [group, ...others] = groups;
     if (group === undefined || !this.#isSharing) return { pages: [], unserved: groups };
     const operation = this.#operation(group, question, others);
-    const result = await this.#request(operation, undefined).catch(ignoreFailure);
+    const send = () => this.#request(operation, undefined).catch(ignoreFailure);
+    const result = await (question === 'missing'
+      ? sendOnce(this.#requests, operation, send)
+      : send());
     if (result === null) return { pages: [], unserved: groups };
     if (result.unserved === undefined) this.#isSharing = false;
     const { upTo, changes, others: pages = [], unserved = others } = result;
@@ -356,6 +359,26 @@ export class Watch implements Changes {
     wakeAll(this.#wakeReaders);
     wakeAll(this.#wakeWriters);
   }
+}
+
+/** The requests of rounds that each client will send in its next turn. */
+const unsent = new WeakMap<Requests, Map<string, Promise<ResultOf<'changes'> | null>>>();
+
+/**
+ * One write makes all watches of its prefix begin a round, so they share equal requests. A request that was
+ * sent is not shared, because it may be older than the write.
+ */
+function sendOnce(
+  requests: Requests,
+  operation: WatchOperation,
+  send: () => Promise<ResultOf<'changes'> | null>,
+) {
+  const waiting = unsent.getOrInsertComputed(requests, () => new Map());
+  return waiting.getOrInsertComputed(JSON.stringify(operation), async (name) => {
+    await new Promise<void>((done) => requests.platform.nextTurn(done));
+    waiting.delete(name);
+    return send();
+  });
 }
 
 function wakeAll(waiting: (() => void)[]): void {

@@ -86,7 +86,8 @@ async function writeChain(
   { openDb }: OperationContext,
   random: Random,
 ): Promise<void> {
-  let [db, other] = [openDb(), openDb()];
+  let db = openDb();
+  let other = openDb();
   const steps = random.between(4, 10);
   for (let step = 1; step <= steps; step++) {
     const first = random.below(6);
