@@ -21,6 +21,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['recovery', ['database/recovery']],
   ['idle', ['database/idle']],
   ['idle-9', ['database/idle', '--nodes', '9']],
+  ['leases', ['database/leases']],
   ['elastic', ['database/elastic']],
   ['resize', ['database/resize']],
   ['resize-1', ['database/resize', '--keys', '1']],
