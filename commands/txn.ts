@@ -3,7 +3,7 @@
 import { type Cluster, openCluster } from '../src/cluster/cluster.ts';
 import { withConnection } from '../src/cluster/connection.ts';
 import { jsonValue } from '../src/cluster/data/json-fields.ts';
-import { isJsonSteps, parseJsonSteps } from '../src/cluster/data/json-steps.ts';
+import { isJsonSteps, parseJsonSteps, refusePatterns } from '../src/cluster/data/json-steps.ts';
 import {
   parseLine,
   parsePair,
@@ -171,6 +171,7 @@ async function presentTransaction(
       opened ?? (await (writes ? openForWriting(flags.name, output) : openCluster(flags.name)));
     const { reads, txnId, ...written } = await withConnection(cluster, async (db) => {
       if (isScript(steps)) return runScript(db, steps, optionsOf(flags));
+      await refusePatterns(db, steps, optionsOf(flags));
       const { id, values, ...results } = await db.batch(steps, optionsOf(flags));
       return { reads: values, txnId: writes ? id : null, ...results };
     });

@@ -120,6 +120,12 @@ test.each(['HTTP', 'stdin'])(
       expect((await send(`[{"del":"n"},{"put":"x","value":"1",${wrong}}]`)).error.code, wrong).toBe(
         'invalid-argument',
       );
+    for (const steps of [
+      '[{"del":"n","ifVersion":9,"ifVersion":0}]',
+      '[{"del":"n*"}]',
+      '[{"get":"o"}],"steps":[{"del":"n"}]',
+    ])
+      expect((await send(steps)).error.message, steps).toMatch(/twice|wildcard|\*/);
     expect(await run('scan', '-q')).toBe('a=b\nn\no');
   },
 );

@@ -26,7 +26,7 @@ import type { Remarks } from './remarks.ts';
 type Shape = 'objects' | 'response' | 'map';
 
 const responseArrays = ['entries', 'kvs'];
-const responseFields = ['schema', 'consistency', 'count', 'durationMs', 'header'];
+const responseFields = ['schema', 'consistency', 'count', 'cursor', 'durationMs', 'header'];
 const ownFields = new Map(
   [...savedFields, 'value', 'encoding', 'siblingEncodings'].map((name) => [
     name.toLowerCase(),

@@ -1,13 +1,14 @@
 // A transaction as JSON, for `dsys txn` and HTTP: the operations of `db.batch`, alone or as `{"steps":
 // [...]}`. JSON has no bytes, so a value may have `"encoding": "base64"`, as in the results.
 
-import type { BatchOperation } from '../../database/client/api.ts';
+import type { BatchOperation, Db, TransactionOptions } from '../../database/client/api.ts';
 import { dbSignatures } from '../../database/client/validation/checked-client.ts';
 import { argumentError, type DsysError, errorMessage } from '../../foundation/errors.ts';
 import { isObject } from '../../foundation/input/arguments.ts';
-import { parseKeepingDigits } from '../../foundation/input/exact-json.ts';
+import { parseKeepingDigits, refuseRepeatedFields } from '../../foundation/input/exact-json.ts';
 import { refuseStrayInJson } from '../../foundation/input/text-file.ts';
 import { decodeBase64 } from './entry-lines.ts';
+import { looksLikePattern, notAPattern } from './wildcards.ts';
 
 export function isJsonSteps(text: string): boolean {
   return /^\s*[[{]/.test(text);
@@ -15,6 +16,7 @@ export function isJsonSteps(text: string): boolean {
 
 export function parseJsonSteps(text: string): readonly BatchOperation[] {
   const given = parse(text);
+  refuseRepeatedFields(text);
   const steps = isObject(given) && Object.keys(given).join() === 'steps' ? given.steps : given;
   if (!Array.isArray(steps) || steps.length === 0)
     throw wrongSteps('the transaction must be a list of steps, or an object with only "steps"');
@@ -22,6 +24,18 @@ export function parseJsonSteps(text: string): readonly BatchOperation[] {
   for (const [at, each] of operations.entries())
     dbSignatures.batch.operations?.([each], 'steps', `step ${at + 1}`);
   return operations as BatchOperation[];
+}
+
+/** As in the other forms of a transaction, `*` is no wildcard. */
+export async function refusePatterns(
+  db: Db,
+  steps: readonly BatchOperation[],
+  options: TransactionOptions,
+): Promise<void> {
+  for (const step of steps) {
+    const isSuspect = 'del' in step && step.ifVersion === undefined && looksLikePattern(step.del);
+    if (isSuspect && !(await db.get(step.del, options)).found) throw notAPattern(step.del, 'name');
+  }
 }
 
 function parse(text: string): unknown {

@@ -149,7 +149,7 @@ export class Database implements Db {
     const bytes = checkValue(value);
     const { ifVersion, context } = conditionOf(key, options);
     checkWritable(key);
-    const { ttlMs, lease } = checkExpiry(key, options);
+    const { ttlMs, lease } = checkExpiry(this.#requests, key, options);
     const put = { kind: 'put', key, value: bytes, ifVersion, context } as const;
     const expiry = lease ? { lease } : ttlMs === null ? { keepsTtl: true } : ttlMs > 0 && { ttlMs };
     return this.#write(expiry ? { ...put, ...expiry } : put, options);

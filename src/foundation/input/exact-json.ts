@@ -1,6 +1,9 @@
 // Parses JSON without rounding integers. Ids and timestamps often have 64 bits, and JSON.parse would
 // make different ones equal.
 
+import { usageError } from '../errors.ts';
+import { shortened } from '../phrases.ts';
+
 /**
  * Matches 16 digits in a row. `\d` is written out 16 times because V8 can then skip ahead in the text,
  * whereas with `\d{16}` it would try every position.
@@ -62,4 +65,23 @@ export function numberOrDigits(written: string): number | string {
 export function isLargeInteger(value: unknown): value is number | string {
   if (typeof value === 'number') return Number.isInteger(value) && !Number.isSafeInteger(value);
   return typeof value === 'string' && /^-?\d+$/.test(value) && !Number.isSafeInteger(Number(value));
+}
+
+const stringOrBrace = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|[{}]/g;
+
+/** JSON.parse keeps only the last one, and so would drop a condition or a write. The text must be valid. */
+export function refuseRepeatedFields(text: string): void {
+  const objects: Set<string>[] = [];
+  for (const [token, written = '', colon] of text.matchAll(stringOrBrace)) {
+    if (token === '{') objects.push(new Set());
+    else if (token === '}') objects.pop();
+    if (colon === undefined) continue;
+    const name: string = JSON.parse(written);
+    if (objects.at(-1)?.has(name))
+      throw usageError(
+        `the field ${JSON.stringify(shortened(name, 80))} is given twice`,
+        'give it once; if it takes several values, send them as an array',
+      );
+    objects.at(-1)?.add(name);
+  }
 }

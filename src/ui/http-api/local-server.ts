@@ -6,10 +6,8 @@ import { timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { membersOf } from '../../cluster/data/json-cursor.ts';
-import { DsysError, usageError } from '../../foundation/errors.ts';
-import { parseExactJson } from '../../foundation/input/exact-json.ts';
-import { shortened } from '../../foundation/phrases.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { parseExactJson, refuseRepeatedFields } from '../../foundation/input/exact-json.ts';
 
 export interface LocalServer {
   /** Such as `http://127.0.0.1:7399`. */
@@ -123,24 +121,11 @@ export async function readJson(
   try {
     const text = utf8.decode(body);
     const parsed = text.trim() === '' ? undefined : parse(text);
-    if (text.trimStart().startsWith('{')) refuseRepeatedFields(text);
+    refuseRepeatedFields(text);
     return parsed;
   } catch (cause) {
     if (cause instanceof DsysError) throw cause;
     throw new DsysError({ code: 'usage', message: 'the request is not valid JSON', cause });
-  }
-}
-
-/** The parser keeps only the last one, and so would drop a condition or a write. */
-function refuseRepeatedFields(text: string): void {
-  const names = new Set<string>();
-  for (const [name] of membersOf({ text, line: 1 })) {
-    if (names.has(name))
-      throw usageError(
-        `the field ${JSON.stringify(shortened(name, 80))} is given twice`,
-        'give it once; if it takes several values, send them as an array',
-      );
-    names.add(name);
   }
 }
 

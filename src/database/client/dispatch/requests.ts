@@ -57,7 +57,9 @@ export class Requests {
     if (via !== undefined && !this.engine.nodes.includes(nodeId(via)))
       return this.#runAtNewcomer(operation, { ...options, via }, msDefault);
     if (!this.#isUpgraded() && needsKeyspace(operation))
-      return this.#runIfUpgraded(operation, options, msDefault);
+      return this.expectUpgraded(options, msDefault).then(() =>
+        this.run(operation, options, msDefault),
+      );
     const fence = options.fence === undefined ? undefined : checkFence(options);
     return this.#submit({
       operation,
@@ -75,17 +77,13 @@ export class Requests {
   }
 
   /** An older node would ignore the fields that it does not know, and report success. */
-  async #runIfUpgraded(
-    operation: Operation,
-    options: RequestOptions,
-    msDefault: number,
-  ): Promise<Success> {
+  async expectUpgraded(options: ReadOptions, msDefault: number): Promise<void> {
+    if (this.#isUpgraded()) return;
     const timeoutMs = checkTimeout(options, msDefault);
     const via = options.via === undefined ? null : nodeId(options.via);
     const query = { operation: { kind: 'control' }, consistency: 'one', group: null } as const;
     await this.engine.submit({ ...query, via, timeoutMs, signal: options.signal });
-    if (await this.#learnUntil(() => this.#isUpgraded(), timeoutMs))
-      return this.run(operation, options, msDefault);
+    if (await this.#learnUntil(() => this.#isUpgraded(), timeoutMs)) return;
     throw new DsysError({
       code: 'feature-missing',
       message: 'some nodes are too old for this request',

@@ -17,8 +17,8 @@ import {
   ttlMsDefault,
 } from './renewed-lease.ts';
 
-/** For each lease of this process: notes that a key uses it, or throws if it is known to have ended. */
-const binders = new WeakMap<object, (key: string) => void>();
+/** For each lease of this process: notes that a key uses it, or throws if the key cannot use it. */
+const binders = new WeakMap<object, (key: string, user: Requests) => void>();
 
 export async function beginKeyLease(
   requests: Requests,
@@ -26,17 +26,15 @@ export async function beginKeyLease(
   { ttlMs = ttlMsDefault, signal }: LeaseOptions,
 ): Promise<Lease> {
   checkLeaseTtl(ttlMs, 'lease');
+  const options = signal ? { signal } : {};
+  await requests.expectUpgraded(options, requestMs);
   const partitions = await requests.partitions();
   const terms = {
     ttlMs,
     client,
     lostError: () => ended('lost, because no node confirmed it in time'),
   };
-  return new KeyLease(
-    requests,
-    await beginLease(requests, terms, signal ? { signal } : {}),
-    partitions,
-  );
+  return new KeyLease(requests, await beginLease(requests, terms, options), partitions);
 }
 
 class KeyLease implements Lease {
@@ -50,7 +48,10 @@ class KeyLease implements Lease {
     this.id = lease.id;
     this.#requests = requests;
     this.#lease = lease;
-    binders.set(this, (key) => {
+    binders.set(this, (key, { engine }) => {
+      const clusters = [engine.clusterId, requests.engine.clusterId];
+      if (!clusters.includes(null) && clusters[0] !== clusters[1])
+        throw invalid('the lease belongs to another cluster');
       this.#expectHeld();
       this.#groups.add(groupOfKey(key, partitions));
     });
@@ -79,6 +80,7 @@ class KeyLease implements Lease {
 
 /** Checks when the value of a put ends. `ttlMs` is 0 for never, and null to keep the key's expiry. */
 export function checkExpiry(
+  requests: Requests,
   key: string,
   { ttlMs, lease, consistency = 'quorum' }: ExpiryOptions & Pick<ReadOptions, 'consistency'>,
 ): { readonly ttlMs: number | null; readonly lease?: LogIndex } {
@@ -91,7 +93,7 @@ export function checkExpiry(
   const id = typeof lease === 'object' ? lease.id : lease;
   if (!Number.isSafeInteger(id) || id < 1)
     throw invalid(`the id of a lease must be a whole number from 1, not ${id}`);
-  if (typeof lease === 'object') binders.get(lease)?.(key);
+  if (typeof lease === 'object') binders.get(lease)?.(key, requests);
   return { ttlMs: 0, lease: logIndex(id) };
 }
 

@@ -111,7 +111,7 @@ export class OptimisticTransactions {
     options: TransactionOptions,
   ): Promise<BatchResult> {
     this.#assertPossible();
-    const content = contentOf(operations);
+    const content = contentOf(this.#requests, operations);
     if (operations.some((each) => 'incr' in each))
       return this.#batchWithSums(operations, content, options);
     const retries = new Retries(this.#requests, options);
@@ -303,7 +303,7 @@ function partsOf(
     .map(([group, part]) => ({ group, part: { ...part, fences } }));
 }
 
-function contentOf(operations: readonly BatchOperation[]): Content {
+function contentOf(requests: Requests, operations: readonly BatchOperation[]): Content {
   const reads = new Map<string, TransactionRead>();
   const writes = new Map<string, TransactionWrite>();
   const addRead = (read: TransactionRead) => {
@@ -325,7 +325,7 @@ function contentOf(operations: readonly BatchOperation[]): Content {
     else if ('check' in each) addRead({ key: each.check, version: logIndex(each.version) });
     else if ('put' in each)
       addWrite(
-        { key: each.put, value: checkValue(each.value), ...checkExpiry(each.put, each) },
+        { key: each.put, value: checkValue(each.value), ...checkExpiry(requests, each.put, each) },
         each,
       );
     // The sum is not known yet.

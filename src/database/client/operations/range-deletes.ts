@@ -14,11 +14,14 @@ const entryMs = 2000;
 /** Concurrent single deletes: far fewer than a node accepts, but enough to share disk writes. */
 const singlesMax = 500;
 
-/** An option that is undefined by mistake must not delete all keys. */
-export function checkRangeDelete({ prefix, after, before, consistency }: DeleteRangeOptions): void {
-  if ((prefix ?? after ?? before) === undefined)
+/** An option that is undefined by mistake must not widen the range. */
+export function checkRangeDelete(options: DeleteRangeOptions): void {
+  const given = (['prefix', 'after', 'before'] as const).filter((name) => name in options);
+  const blank = given.find((name) => options[name] === undefined);
+  if (blank !== undefined) throw invalid(`deleteRange: ${blank} is undefined`);
+  if (given.length === 0)
     throw invalid("deleteRange needs prefix, after or before; the prefix '' deletes all keys");
-  if (consistency === 'one')
+  if (options.consistency === 'one')
     throw invalid('deleteRange needs quorum or all: writes at one have no order yet');
 }
 

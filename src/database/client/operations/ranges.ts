@@ -2,6 +2,7 @@
 
 import type { GroupId, LogIndex } from '../../../core/model/ids.ts';
 import { groupId } from '../../../core/model/ids.ts';
+import { hasHighUnit } from '../../../core/model/key-intervals.ts';
 import type { ScanEntry, Stored } from '../../../core/model/operation.ts';
 import { argumentError, DsysError } from '../../../foundation/errors.ts';
 import type { DeleteRangeOptions, Entries, ReadResult, ScanOptions } from '../api.ts';
@@ -92,6 +93,8 @@ export class Ranges {
     if (after !== null) checkKey(after);
     if (before !== undefined) checkKey(before);
     checkPrefix(prefix);
+    // Older nodes order such keys differently, and would leave some out.
+    if (after !== null && hasHighUnit(after)) await this.#requests.expectUpgraded(options, readMs);
     const groups = await this.#requests.allPartitions();
     const cursor = options[sameState];
     reader.begin(groups, cursor);

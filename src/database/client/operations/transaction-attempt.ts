@@ -167,7 +167,7 @@ export class Attempt implements OpenTransaction {
       this.#checkCall('put', [key, value, options], options);
       const { [exactExpiry]: expiresAt } = options;
       const bytes = checkValue(value, 'tx.put');
-      const given = checkExpiry(key, options);
+      const given = checkExpiry(this.#options.requests, key, options);
       const expiry = given.ttlMs === null ? this.#keptExpiry(key) : given;
       this.#addCondition(key, options);
       this.#replaced.add(key);

@@ -147,16 +147,7 @@ export const dbSignatures: Signatures<DbMethod> = {
     }),
   },
   count: { options: optionsOf({ ...range, onUndecided: aFunction }) },
-  deleteRange: {
-    // A prefix or bound that is undefined by mistake would delete more than was meant.
-    options: optionsOf<DeleteRangeOptions>({
-      ...read,
-      prefix: evenIfUndefined(prefix),
-      after: evenIfUndefined(key),
-      before: evenIfUndefined(key),
-      onDeleted: aFunction,
-    }),
-  },
+  deleteRange: { options: optionsOf<DeleteRangeOptions>({ ...range, onDeleted: aFunction }) },
   lease: { options: optionsOf<LeaseOptions>({ ttlMs, signal }) },
   transaction: { callback: aFunction, options: attempts },
   batch: { operations, options: attempts },

@@ -6,6 +6,8 @@ import { nodeId, tick } from '../../../../src/core/model/ids.ts';
 import type { Db } from '../../../../src/database/client/api.ts';
 import { Database } from '../../../../src/database/client/database.ts';
 import { RoutingTable } from '../../../../src/database/client/dispatch/routing.ts';
+import { checkExpiry } from '../../../../src/database/client/operations/key-leases.ts';
+import { checkedDb } from '../../../../src/database/client/validation/checked-client.ts';
 import { inCluster } from '../simulated.ts';
 
 test('a watch does not see renewals, and the keys of a closed client end within a TTL and a second', () =>
@@ -114,6 +116,8 @@ test('a client refuses what older nodes would ignore, before it sends anything',
     db.batch([{ put: 'a', value: '', lease: 3 }]),
     db.incr('a', 1, { ttlMs: 5 }),
     db.count(),
+    db.lease(),
+    Array.fromAsync(db.scan({ after: '😀' })),
     Array.fromAsync(db.scan({ reverse: true })),
     Array.fromAsync(db.scan({ before: 'a' })),
   ];
@@ -122,3 +126,20 @@ test('a client refuses what older nodes would ignore, before it sends anything',
   for (const call of submit.mock.calls)
     expect(call).toMatchObject([{ operation: { kind: 'control' } }]);
 });
+
+test('a scan leaves out an undefined bound, but a range delete refuses it', () =>
+  inCluster(async (unchecked) => {
+    const db = checkedDb(unchecked);
+    const range = { prefix: 'a', after: undefined, via: undefined } as object;
+    await db.put('a', '');
+    await expect(db.deleteRange(range)).rejects.toThrow('after is undefined');
+    await expect(db.deleteRange({})).rejects.toThrow('needs prefix');
+    expect(await Array.fromAsync(db.scan(range))).toHaveLength(1);
+  }));
+
+test('a lease of another cluster is refused', () =>
+  inCluster(async (db) => {
+    await using lease = await db.lease();
+    const other = { engine: { clusterId: 'other' } } as never;
+    expect(() => checkExpiry(other, 'a', { lease })).toThrow('another cluster');
+  }));
