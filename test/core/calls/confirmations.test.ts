@@ -87,6 +87,23 @@ it('leaves out a partition until it has committed an entry of its own term', () 
   expect(world.call(leader, scan)).toMatchObject({ unserved: [other] });
 });
 
+it('refuses a request that an older node could not apply', () => {
+  world = new World({ partitions: 2, leaders: 'together', featureLevel: 6 });
+  world.lose('announce-start');
+  world.runUntilLed();
+  const range = {
+    kind: 'delete-range',
+    group: own,
+    prefix: '',
+    from: '',
+    before: null,
+    limit: 1,
+  } as const;
+  expect(world.call(leader, range)).toMatchObject({
+    refusal: { reason: 'feature-missing' },
+  });
+});
+
 it('asks no peer while the cluster may have older nodes', () => {
   world = new World({ partitions: 2, leaders: 'together', featureLevel: 6 });
   world.lose('announce-start');

@@ -293,9 +293,16 @@ export class AcknowledgedReplicas implements Invariant {
   readonly #disks: Disks;
   /** By `node group`: the smaller number of voters before and after the last step. */
   readonly #voters = new Map<string, number>();
+  /** A leader cannot know that a node has lost its disk since it acknowledged a write. */
+  readonly #wiped = new Set<NodeId>();
 
   constructor(disks: Disks) {
     this.#disks = disks;
+  }
+
+  onStart({ name, diskSurvived }: MachineView): void {
+    if (diskSurvived) this.#wiped.delete(name);
+    else this.#wiped.add(name);
   }
 
   onView({ name }: MachineView, { group }: ReplicaView, { before, now }: ReplicaChange): void {
@@ -317,7 +324,7 @@ export class AcknowledgedReplicas implements Invariant {
       const facts = `${what}, but there are ${voters} voters`;
       throw new Violation('acknowledged-replicas', facts, { group });
     }
-    for (const node of acks) {
+    for (const node of acks.filter((each) => !this.#wiped.has(each))) {
       const { start, last } = this.#disks.replica(node, group);
       if (Math.max(start.index, last) >= version.index) continue;
       throw new Violation(

@@ -129,14 +129,16 @@ describe('an idle leader that is cut off from one follower', () => {
   it('keeps no watcher waiting if it is deposed without noticing', () =>
     inCluster(
       async (db, { open, sleep }) => {
-        const watch = open().watch({ prefix: '' });
-        await watch.ready;
-        await sleep(9000);
         const keys = Array.from({ length: 60 }, (_, at) => `k${at}`);
+        const watcher = open();
+        // The rounds of a prefix would make the leader notice, so each key has a watch of its own.
+        const watches = keys.map((key) => watcher.watch({ key }));
+        await Promise.all(watches.map(({ ready }) => ready));
+        await sleep(9000);
         for (const key of keys) await db.put(key, 'x', { via: 'node2' });
-        const all = Promise.all(keys.map(() => watch.next()));
+        const all = Promise.all(watches.map((watch) => watch.next()));
         expect(await Promise.race([all, sleep(6000)])).toHaveLength(keys.length);
-        await watch.return?.();
+        for (const watch of watches) await watch.return?.();
       },
       {
         ...idle,

@@ -17,7 +17,7 @@ it.each([{ key: 'k:b' }, { prefix: 'k:' }])(
     inCluster(
       async (db, { sleep }) => {
         await sleep(1500);
-        await db.batch([...'abcdef'].map((name) => ({ put: `k:${name}`, value: 'before' })));
+        await db.transaction((tx) => [...'abcdef'].map((name) => tx.put(`k:${name}`, 'before')));
         const watch = db.watch(watched);
         await watch.ready;
         await db.put('k:b', 'after');
