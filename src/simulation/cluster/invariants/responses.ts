@@ -293,16 +293,17 @@ export class AcknowledgedReplicas implements Invariant {
   readonly #disks: Disks;
   /** By `node group`: the smaller number of voters before and after the last step. */
   readonly #voters = new Map<string, number>();
-  /** A leader cannot know that a node has lost its disk since it acknowledged a write. */
-  readonly #wiped = new Set<NodeId>();
+  /** By `node group`. A disk may be emptied before the leader answers, which the leader cannot know. */
+  readonly #highestEver = new Map<string, number>();
 
   constructor(disks: Disks) {
     this.#disks = disks;
-  }
-
-  onStart({ name, diskSurvived }: MachineView): void {
-    if (diskSurvived) this.#wiped.delete(name);
-    else this.#wiped.add(name);
+    disks.onDurable((node, record) => {
+      if (!('group' in record)) return;
+      const replica = `${node} ${record.group}`;
+      const { last } = disks.replica(node, record.group);
+      this.#highestEver.set(replica, Math.max(last, this.#highestEver.get(replica) ?? 0));
+    });
   }
 
   onView({ name }: MachineView, { group }: ReplicaView, { before, now }: ReplicaChange): void {
@@ -324,9 +325,10 @@ export class AcknowledgedReplicas implements Invariant {
       const facts = `${what}, but there are ${voters} voters`;
       throw new Violation('acknowledged-replicas', facts, { group });
     }
-    for (const node of acks.filter((each) => !this.#wiped.has(each))) {
+    for (const node of acks) {
       const { start, last } = this.#disks.replica(node, group);
-      if (Math.max(start.index, last) >= version.index) continue;
+      const highestEver = this.#highestEver.get(`${node} ${group}`) ?? 0;
+      if (Math.max(start.index, last, highestEver) >= version.index) continue;
       throw new Violation(
         'acknowledged-replicas',
         `${what}, but the disk of ${node} ends at ${last}`,
