@@ -195,7 +195,13 @@ export class PreferredLeaders {
     if (preferred === null || preferred === this.#options.self) return null;
     if (!replica.raft.configuration.voters.includes(preferred)) return null;
     if (!this.#isStable(preferred)) return null;
-    const progress = replica.raft.progressOf().find(({ node }) => node === preferred);
+    const members = replica.raft.progressOf();
+    // While a voter receives a snapshot, commits may wait for the preferred node, so that even a stalled disk
+    // looks prompt. A new leader would also start the snapshot again.
+    const isReceiving = ({ node, mode, learner }: MemberProgress) =>
+      mode === 'snapshot' && !learner && this.#options.liveness.reachable(node);
+    if (members.some(isReceiving)) return null;
+    const progress = members.find(({ node }) => node === preferred);
     return progress?.caughtUp ? progress : null;
   }
 

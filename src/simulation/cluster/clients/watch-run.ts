@@ -32,7 +32,9 @@ export async function allowingErrors(work: () => Promise<void>): Promise<void> {
   try {
     await work();
   } catch (error) {
-    if (!(error instanceof DsysError)) throw error;
+    // If a request fails and so does the release of its lock, `await using` throws both errors as one.
+    const errors = error instanceof SuppressedError ? [error.error, error.suppressed] : [error];
+    if (!errors.every((each) => each instanceof DsysError)) throw error;
   }
 }
 

@@ -258,7 +258,9 @@ export class AppliedEverywhere implements Invariant {
       this.#demand(machine, group, committed);
     } else if (result.kind === 'refused' && result.refusal.reason === 'not-at-all') {
       const { replicas, missing } = result.refusal;
-      if (replicas.some((node) => !missing.includes(node))) return;
+      // A leader that is leaving the group has the write, but no longer counts as a replica.
+      const isLeaving = !replicas.includes(machine.name);
+      if (isLeaving || replicas.some((node) => !missing.includes(node))) return;
       const facts = `group ${group}: ${machine.name} reported that no replica has a committed write`;
       throw new Violation('acknowledged-at-all', facts, { group });
     }
