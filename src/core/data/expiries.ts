@@ -17,7 +17,7 @@ export interface LeaseView {
 }
 
 /** Outside a running cluster, nobody can renew a lease. */
-export const endedLeases: LeaseView = { hasEnded: () => true, endMs: () => 0 };
+const endedLeases: LeaseView = { hasEnded: () => true, endMs: () => 0 };
 
 /** The expiry that a write asks for. A TTL of 0 means never, and null keeps what the key had. */
 export function expiryAfter(ttlMs: number | null, wallMs: number, lease?: LogIndex): Expiry {

@@ -94,7 +94,8 @@ export class EtcdWatches {
   }
 
   async #revision(call: EtcdCall, range: Range): Promise<LogIndex> {
-    const request = RangeRequest.fromPartial({ ...keysIn(range), countOnly: true });
+    // Ask for one key that the user may read. etcd would need seconds to count a million.
+    const request = RangeRequest.fromPartial({ key: keysIn(range).key, countOnly: true });
     const { response } = await this.#servers.ask(call, [KVService.range, request]);
     return revisionIn(response.header);
   }

@@ -19,7 +19,7 @@ import { latin1, pack, unpack } from './packing.ts';
 
 export const registrationPrefix = `${internalPrefix}logs/`;
 /** Sorts after all internal keys, which are ASCII. */
-export const afterInternalKeys = `${internalPrefix}\x7f`;
+const afterInternalKeys = `${internalPrefix}\x7f`;
 
 export interface Segment {
   readonly name: string;

@@ -69,10 +69,7 @@ function parsePosition(text: string): WatchPosition {
 }
 
 /** Leaves out the changes of a partition that a watch at this position has delivered. */
-export function listUndelivered(
-  changes: readonly Change[],
-  { upTo, ahead }: WatchPosition,
-): Change[] {
+function listUndelivered(changes: readonly Change[], { upTo, ahead }: WatchPosition): Change[] {
   /** The entry whose last delivered key has been passed. */
   let passed = 0;
   return changes.filter(({ key, version: { index } }) => {
