@@ -16,6 +16,7 @@ export const renewalsPerTtl = 3;
 export const requestMs = 5000;
 /** How often a holder checks whether the cluster's clock has jumped. */
 export const leaseCheckMs = 50;
+const earlyMsMax = 5;
 
 /** The clock for leases. Unlike timeouts, leases follow the jumps of the cluster's clock. */
 function leaseTime({ platform }: Requests): number {
@@ -90,8 +91,14 @@ export class RenewedLease {
     return sentAt + this.#options.ttlMs * trustedShare;
   }
 
+  /**
+   * Leases with the same TTL are renewed at the same moments, so they share a frame and a confirmation of the
+   * leadership. A timer may fire a little early, which must not cause a second renewal.
+   */
   #schedule(lastSentAt: number): void {
-    this.#renewAt(Math.min(lastSentAt + this.#options.ttlMs / renewalsPerTtl, this.#trustedUntil));
+    const periodMs = this.#options.ttlMs / renewalsPerTtl;
+    const dueMs = Math.ceil((lastSentAt + earlyMsMax) / periodMs) * periodMs;
+    this.#renewAt(Math.min(dueMs, this.#trustedUntil));
   }
 
   #renewAt(dueMs: number): void {
