@@ -22,6 +22,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['idle', ['database/idle']],
   ['idle-9', ['database/idle', '--nodes', '9']],
   ['leases', ['database/leases']],
+  ['increments', ['peers/increments']],
   ['elastic', ['database/elastic']],
   ['resize', ['database/resize']],
   ['resize-1', ['database/resize', '--keys', '1']],

@@ -2,7 +2,6 @@
 
 import { openCluster } from '../src/cluster/cluster.ts';
 import { withConnection } from '../src/cluster/connection.ts';
-import type { LockInfo } from '../src/database/client/api.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -21,10 +20,10 @@ export default class Locks extends DsysCommand<typeof Locks> {
     const state = await withConnection(cluster, (db) =>
       db.control({ timeoutMs: flags.timeout ?? 1000 }),
     );
-    const locks: readonly LockInfo[] = state.locks;
+    const { locks, leases } = state;
     return {
-      json: { locks },
-      text: async () => (await import('../src/ui/terminal/status-view.ts')).lockLines(locks),
+      json: { locks, ...(leases && { leases }) },
+      text: async () => (await import('../src/ui/terminal/lock-view.ts')).holderLines(state),
       names: locks.map(({ name }) => name),
     };
   }

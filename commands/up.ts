@@ -8,6 +8,7 @@ import type { ClusterReport } from '../src/cluster/status/report.ts';
 import { consensusNames } from '../src/core/model/configuration.ts';
 import type { ConflictRules } from '../src/core/model/control-row.ts';
 import { advice, dsys, exitCodes, quoted, usageError } from '../src/foundation/errors.ts';
+import { parseEtcdFlags } from '../src/foundation/home/etcd-settings.ts';
 import { checkLabelLists, splitLabels } from '../src/foundation/home/labels.ts';
 import { allowOtherUsers } from '../src/foundation/home/other-users.ts';
 import {
@@ -81,6 +82,7 @@ export default class Up extends DsysCommand<typeof Up> {
     engine: Flags.option({ options: engineNames })({
       description: 'dsys (default), or etcd: the nodes are etcd servers',
     }),
+    etcd: labelFlag('a flag for the etcd servers; ETCD_* variables work too'),
     redis: numberFlag({
       description: 'also serve Redis clients at this port (see dsys redis)',
       ...ranges.gatewayPort,
@@ -111,6 +113,7 @@ export default class Up extends DsysCommand<typeof Up> {
     '<%= config.bin %> up',
     '<%= config.bin %> up --nodes 5 --name big',
     '<%= config.bin %> up --consensus pbft --nodes 4',
+    '<%= config.bin %> up --engine etcd --etcd quota-backend-bytes=5000000',
     '<%= config.bin %> up --http 8080',
     '<%= config.bin %> up --foreground',
   ];
@@ -122,6 +125,7 @@ export default class Up extends DsysCommand<typeof Up> {
         ...rest,
         words: this.argv,
         labels: flags.label && checkLabelLists(splitLabels(flags.label)),
+        etcd: flags.etcd && parseEtcdFlags(flags.etcd),
         basePort: flags['base-port'],
         allowsOtherUsers: flags['allow-other-users'],
         deadNodeTimeout: flags['dead-node-timeout'],

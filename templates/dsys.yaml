@@ -40,6 +40,9 @@ nodes: 3
 # A node that is down for longer than this is treated as lost and replaced by the others.
 # deadNodeTimeout: 10m
 
+# Flags for the servers of `engine: etcd`.
+# etcd: { auto-compaction-retention: 1h, quota-backend-bytes: 8589934592 }
+
 # What happens to concurrent writes: lww (the later one wins), siblings (all are kept until a writer has
 # seen them), or counter (increments are added). For all keys, or by prefix. Cannot be changed later.
 # conflicts: { "cart:": siblings, "likes:": counter }

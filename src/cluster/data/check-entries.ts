@@ -105,11 +105,10 @@ async function listKeys(db: Pick<Db, 'scan'>, prefix: string, countMax: number) 
   return keys.size <= countMax ? keys : null;
 }
 
-/** A user of etcd may be allowed to write keys, but not to read them. A scan also fails at a binary key. */
+/** A user of etcd may be allowed to write keys, but not to read them. */
 function ifPermitted<Value>(read: Promise<Value>): Promise<Value | null> {
   return read.catch((cause: unknown) => {
-    if (cause instanceof DsysError && ['unauthorized', 'unsupported'].includes(cause.code))
-      return null;
+    if (cause instanceof DsysError && cause.code === 'unauthorized') return null;
     throw cause;
   });
 }

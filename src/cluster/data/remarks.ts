@@ -102,7 +102,7 @@ const kinds = {
 const examplesMax = 5;
 
 export interface DataWarning {
-  readonly kind: keyof typeof kinds | 'rescued' | 'inconsistent';
+  readonly kind: keyof typeof kinds | 'rescued' | 'inconsistent' | 'users';
   readonly message: string;
   readonly hint: string;
 }

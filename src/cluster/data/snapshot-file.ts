@@ -44,6 +44,8 @@ export interface Header {
   readonly basePort?: number;
   /** True if the keys are those of one instant. Absent in snapshots of earlier versions. */
   readonly consistent?: boolean;
+  /** True if the saved etcd cluster had users. */
+  readonly hasUsers?: boolean;
   /** The `RescueReport` of a rescued snapshot. It is not validated, because it is only used for a warning. */
   readonly rescue?: object | undefined;
 }
@@ -117,8 +119,17 @@ export function readEntries(path: string): AsyncGenerator<MovedEntry[]> {
   return inPages(readLines(path).drop(1).map(parseSavedEntry));
 }
 
+/** etcd does not give out the hashes of passwords. */
+export const usersWarning: DataWarning = {
+  kind: 'users',
+  message:
+    "a snapshot cannot hold etcd's users and roles, so a restored cluster asks for no password",
+  hint: 'after a restore, add them again and run etcdctl auth enable',
+};
+
 /** Repeats what the snapshot is known to lack, because it may be used much later, or by somebody else. */
-export function savedWarnings({ rescue, consistent }: Header): DataWarning[] {
+export function savedWarnings({ rescue, consistent, hasUsers }: Header): DataWarning[] {
+  if (hasUsers) return [usersWarning];
   const hint =
     'this was reported when the snapshot was saved; check the data before you rely on it';
   const torn = 'the keys were not read at one point in time, so transactions may be incomplete';
@@ -146,7 +157,7 @@ export function savedWarnings({ rescue, consistent }: Header): DataWarning[] {
 }
 
 function parseHeader(fields: Fields): Header {
-  const { cluster, keys, savedAt, settings, basePort, consistent, rescue } = fields;
+  const { cluster, keys, savedAt, settings, basePort, consistent, hasUsers, rescue } = fields;
   if (typeof keys !== 'number') throw invalid('"keys" must be the number of keys');
   return {
     cluster: assertClusterName(parseText(cluster, 'cluster')),
@@ -157,6 +168,7 @@ function parseHeader(fields: Fields): Header {
       basePort: parseWhole(JSON.stringify(basePort), ranges.basePort),
     }),
     ...(consistent !== undefined && { consistent: consistent === true }),
+    ...(hasUsers === true && { hasUsers }),
     ...(isObject(rescue) && { rescue }),
   };
 }

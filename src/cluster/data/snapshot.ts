@@ -17,7 +17,7 @@ import { asWriteError } from './file-draft.ts';
 import type { Loss } from './formats.ts';
 import { type RescueReport, rescueEntries, selectSurvivors } from './rescue.ts';
 import { SnapshotDraft } from './snapshot-draft.ts';
-import { formatHeader, type Header, readHeader } from './snapshot-file.ts';
+import { formatHeader, type Header, readHeader, usersWarning } from './snapshot-file.ts';
 import { type ClusterReading, readSourceCluster } from './source-cluster.ts';
 import type { ExportedEntry } from './user-entries.ts';
 
@@ -77,11 +77,19 @@ async function writeSnapshot(
         : await rescueEntries(cluster, { from, scratch }, (all) =>
             write(onMachineTime(cluster, all)),
           );
-    const { consistent, warnings } = rescue
+    const { consistent, warnings, hasUsers }: ClusterReading = rescue
       ? { consistent: false, warnings: [] }
       : await withDiagnosis(cluster, () => readSourceCluster(cluster, { allow }, write));
-    await draft.finish(formatHeader({ ...headerOf(cluster, draft.keys), consistent, rescue }));
-    return { consistent, rescue, warnings: [...warnings, ...draft.remarks.warnings] };
+    await draft.finish(
+      formatHeader({
+        ...headerOf(cluster, draft.keys),
+        consistent,
+        rescue,
+        ...(hasUsers && { hasUsers }),
+      }),
+    );
+    const lost = hasUsers ? [usersWarning] : [];
+    return { consistent, rescue, warnings: [...warnings, ...lost, ...draft.remarks.warnings] };
   } finally {
     await draft.directory.remove();
   }
@@ -110,7 +118,9 @@ function headerOf(cluster: Cluster, keys: number): Header {
 /** Returns the settings that create a cluster with the same shape as this one has now. */
 function settingsOf({ file, nodes }: Cluster): ClusterConfig {
   const { replicationFactor, partitions, leaders, deadNodeTimeoutMs } = file.settings;
-  if (file.etcd !== undefined) return { nodes: nodes.length, engine: 'etcd' };
+  const etcd = file.etcd?.settings;
+  if (file.etcd !== undefined)
+    return { nodes: nodes.length, engine: 'etcd', ...(etcd && { etcd }) };
   const { conflicts, pbft } = file.birth;
   if (pbft !== undefined) return { nodes: nodes.length, consensus: 'pbft' };
   const zones = file.members.map(({ zone }) => zone).filter((zone) => zone !== '');

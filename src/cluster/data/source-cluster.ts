@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { LogReplay } from '../../core/model/records.ts';
 import type { Db } from '../../database/client/api.ts';
 import { can } from '../../database/client/capabilities.ts';
+import type { EtcdStatus } from '../../database/etcd/statuses.ts';
 import { realFiles } from '../../database/storage/files.ts';
 import { scanLog } from '../../database/storage/recovery.ts';
 import { isSystemError } from '../../foundation/atomic-files.ts';
@@ -25,6 +26,8 @@ export interface ClusterReading {
   /** True if the entries are a state that the cluster had at one instant. */
   readonly consistent: boolean;
   readonly warnings: readonly DataWarning[];
+  /** True for an etcd cluster that has asked for a password. */
+  readonly hasUsers?: boolean;
 }
 
 /** The number of unmerged writes of each node that has any. Null if it is unknown. */
@@ -55,7 +58,10 @@ export async function readSourceCluster(
       ...statuses.flatMap(({ groups }) => groups.map(({ keys }) => keys)),
     );
     const obstacle = await db.snapshot({ prefix, timeoutMs, partitionKeys }, read);
-    if (obstacle === null) return { consistent: true, warnings: admit(cluster, unmerged, allow) };
+    if (obstacle === null) {
+      const hasUsers = cluster.file.etcd !== undefined && (await isLoggedIn(db));
+      return { consistent: true, warnings: admit(cluster, unmerged, allow), hasUsers };
+    }
     throw new DsysError({
       code: 'unavailable',
       message: `the keys cannot be read at one point in time: ${obstacle}`,
@@ -64,6 +70,11 @@ export async function readSourceCluster(
   } finally {
     await db.close();
   }
+}
+
+async function isLoggedIn(db: Db): Promise<boolean> {
+  const answers = await db.nodes({ timeoutMs: 1000 });
+  return answers.some((each) => each.ok && (each.answer as EtcdStatus).hasUsers);
 }
 
 /** Returns the warnings about unmerged writes, or throws unless they are allowed. */

@@ -16,6 +16,7 @@ import {
   type StreamSettings,
   searchRule,
 } from '../../foundation/faults/proxy/settings.ts';
+import { hasTls } from '../../foundation/wire/cluster-file.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { gatewaysOf } from '../processes/gateways.ts';
 import { hasProxy } from '../processes/proxy-process.ts';
@@ -76,6 +77,12 @@ interface Loss extends SearchSettings, StreamSettings {
 
 /** Creates a rule for losing requests or responses. An empty `named` means all nodes and the gateway. */
 export function lossRule(cluster: Cluster, named: readonly NodeId[], wanted: Loss): LossRule {
+  if (hasTls(cluster.file.etcd))
+    throw unsupported(
+      kindOf(cluster),
+      'choosing requests, which TLS hides from the proxy',
+      'use clients reset or ignore, or a cluster without TLS',
+    );
   if (wanted.containing !== undefined) {
     if ((wanted.key ?? wanted.operation) === undefined) return searchRule(named, wanted);
     throw usageError(

@@ -57,6 +57,7 @@ import { processOf } from '../processes/proxy-process.ts';
 import { namesAddresses } from '../services/placeholders.ts';
 import type { WaitLimit } from '../wait-until.ts';
 import { memberNames, type NewCluster } from './create.ts';
+import { assertEtcdEngine, type EtcdPlan, planEtcd, replanEtcd } from './etcd-plan.ts';
 import { portsOf } from './start.ts';
 
 type WaitFor = 'ready' | 'listening' | 'none';
@@ -98,6 +99,8 @@ export interface UpPlan {
   readonly isMove: boolean;
   readonly nodes: number;
   readonly gateways: GatewayPorts;
+  /** Only for etcd. */
+  readonly etcd?: EtcdPlan | undefined;
 }
 
 const defaults = {
@@ -125,7 +128,7 @@ export async function nameAndConfig(
 export async function planUp(options: UpOptions): Promise<UpPlan> {
   if (options.bug !== undefined) expectBug(options.bug);
   const { name, config } = await nameAndConfig(options);
-  const wanted = { ...config, ...given(options) };
+  const wanted = merge(config, options);
   if (clusterNames().includes(name)) return planResume(name, options, config);
   if (config.hasServices) throw servicesNeedRun(options.config);
   return planCreate(name, wanted, options);
@@ -161,7 +164,7 @@ async function planResume(
   if (isMove && cluster.file.etcd && keepsAddresses(cluster) && basePort !== initialPort(cluster))
     throw cannotMove(cluster, { isFlag: options.basePort !== undefined });
   if (isMove && start.length < nodes) throw runsOnOtherPorts(name, has, basePort);
-  const wanted = { ...config, ...given(options) };
+  const wanted = merge(config, options);
   const { words = [] } = options;
   const request = { paths: cluster.paths, wanted, block: { basePort, nodes }, words };
   if (isMove)
@@ -171,7 +174,8 @@ async function planResume(
     );
   else await assertOwnPortsFree(cluster, start, request);
   const gateways = await planGateways(request, kindOf(cluster));
-  return { name, create: null, start, basePort, isMove, nodes, gateways };
+  const etcd = await replanEtcd(cluster, wanted, start);
+  return { name, create: null, start, basePort, isMove, nodes, gateways, etcd };
 }
 
 /**
@@ -233,7 +237,9 @@ export async function planCreate(
   const zones = wanted.zones ?? zone?.split(',');
   if (hasOneLog) assertFitsOneLog(kind, { ...wanted, ...(zones && { zones }) }, options);
   if (consensus === 'pbft') assertPbftSize(nodes);
+  assertEtcdEngine(engine === 'etcd', wanted);
   if (engine === 'etcd') await assertEtcdInstalled();
+  const etcd = engine === 'etcd' ? await planEtcd(wanted.etcd) : undefined;
   const replicas = hasOneLog ? nodes : Math.min(defaults.replication, nodes);
   const replication = wanted.replication ?? replicas;
   if (replication > nodes) throw tooFewNodes(nodes, replication);
@@ -261,7 +267,16 @@ export async function planCreate(
     isTemporary: options.isTemporary,
     servers: options.servers,
   };
-  return { name, create, start: memberNames(create), basePort, isMove: false, nodes, gateways };
+  return {
+    name,
+    create,
+    start: memberNames(create),
+    basePort,
+    isMove: false,
+    nodes,
+    gateways,
+    etcd,
+  };
 }
 
 const ofPartitions = ['replication', 'partitions', 'leaders', 'zones', 'conflicts', 'bug'] as const;
@@ -317,9 +332,10 @@ async function freeBlock(nodes: number, wanted: number | undefined): Promise<num
   return wanted;
 }
 
-function given(options: UpOptions): ClusterConfig {
+/** Options take precedence over dsys.yaml. */
+function merge(config: ClusterConfig, options: UpOptions): ClusterConfig {
   const { nodes, basePort, replication, partitions, leaders, zones, labels } = options;
-  const { deadNodeTimeout, conflicts, redis, http, engine, consensus } = options;
+  const { deadNodeTimeout, conflicts, redis, http, engine, consensus, etcd } = options;
   const entries = Object.entries({
     conflicts,
     nodes,
@@ -334,8 +350,10 @@ function given(options: UpOptions): ClusterConfig {
     http,
     engine,
     consensus,
+    etcd,
   });
-  return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+  const defined = Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+  return { ...config, ...defined, ...(etcd && { etcd: { ...config.etcd, ...etcd } }) };
 }
 
 /**

@@ -3,12 +3,13 @@
 // that it started and deletes a new cluster. But if one node of an existing cluster cannot start, the others
 // keep running, because they are needed to repair it. So do nodes that only need more time.
 
+import { isDeepStrictEqual } from 'node:util';
 import { DsysError, dsys } from '../../foundation/errors.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { count } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { formatDuration } from '../../foundation/units.ts';
-import { type Cluster, moveCluster, readCluster } from '../cluster.ts';
+import { type Cluster, changeCluster, moveCluster, readCluster } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
 import { withStartLock, withUpLock } from '../lock-files.ts';
@@ -89,7 +90,9 @@ export async function executePlan(
 async function tryUp(plan: UpPlan, options: UpOptions, progress: WaitProgress): Promise<UpResult> {
   const startedAt = monotonicMs();
   progress.done(portsLine(plan));
-  const cluster = await clusterFor(plan);
+  for (const variable of plan.etcd?.ignored ?? [])
+    progress.warn(`${variable} is not a setting of etcd, so it is ignored`);
+  const cluster = await withEtcdSettings(await clusterFor(plan), plan);
   if (plan.isMove && cluster.file.servers && keepsAddresses(cluster))
     progress.warn('servers that have stored their old addresses may not find each other');
   const manager = (options.managerOf ?? storeManagerOf)(cluster);
@@ -100,6 +103,15 @@ async function clusterFor({ name, create, isMove, basePort }: UpPlan): Promise<C
   if (create !== null) return createCluster(create);
   const paths = clusterPaths(name);
   return isMove ? moveCluster(paths, basePort) : readCluster(paths);
+}
+
+async function withEtcdSettings(cluster: Cluster, { etcd: planned }: UpPlan): Promise<Cluster> {
+  const { etcd } = cluster.file;
+  if (!etcd || !planned || isDeepStrictEqual(planned.settings, etcd.settings ?? {})) return cluster;
+  return changeCluster(cluster.paths, (file) => ({
+    ...file,
+    etcd: { ...etcd, settings: planned.settings },
+  }));
 }
 
 interface Attempt extends UpOptions {

@@ -20,7 +20,7 @@ import { lastLines, loadedPercent } from '../processes/logs.ts';
 import { type ExitRecord, readExitRecord, recordedProcess } from '../processes/processes.ts';
 import { isListening } from '../processes/proxy-process.ts';
 import { exitReason, readableLines, reasonLines } from '../status/failed-operations.ts';
-import { probeCluster } from '../status/probe.ts';
+import { assertNotRefused, probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
 import {
   assertNotInterrupted,
@@ -270,6 +270,8 @@ const responseMs = 100;
 
 async function liveStatuses(cluster: Cluster, db: Db, queryMs: number): Promise<NodeStatus[]> {
   const answers = await db.nodes({ timeoutMs: queryMs + clientDelayMs(cluster) });
+  // Waiting does not help if etcd wants a password.
+  if (cluster.file.etcd && !answers.some(({ ok }) => ok)) assertNotRefused(answers);
   return answers.flatMap((answer) => (answer.ok ? [answer.answer] : []));
 }
 

@@ -4,7 +4,9 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { etcdMemberDirectory, hasLostEtcdData } from '../../database/faults/lost-disks.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import type { EtcdSettings } from '../../foundation/home/etcd-settings.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
+import { hasTls } from '../../foundation/wire/cluster-file.ts';
 import type { Cluster } from '../cluster.ts';
 import { removeSockets, socketOf } from '../services/private-sockets.ts';
 import { runProgram } from './child-process.ts';
@@ -30,6 +32,13 @@ export async function assertEtcdInstalled(): Promise<void> {
   });
 }
 
+/** Lets etcd parse a flag without starting. Returns its message, or null if it accepts the flag. */
+export async function objectionOfEtcd(name: string, value: string): Promise<string | null> {
+  const args = [`--${name}=${value}`, '--version'];
+  const { ok, output } = await runProgram({ file: 'etcd', args, timeoutMs: versionMsMax });
+  return ok ? null : (output.split('\n')[0] ?? '');
+}
+
 /**
  * Rejects with `storage-wiped` if the server has lost its data. etcd would start as a new member, and a
  * majority of those would discard acknowledged writes.
@@ -50,13 +59,9 @@ export async function spawnEtcd(cluster: Cluster, node: string): Promise<PidReco
     writeFileSync(join(directory, 'snap', 'db'), databaseAfter(versionsAbove), { mode: 0o600 });
   // A member that is added later must begin with a snapshot. From the log alone, it would count its revisions
   // from 1.
-  const extra = isRestoring ? ['--snapshot-count', '1'] : [];
+  const extra = isRestoring ? { 'snapshot-count': '1' } : {};
   removeSockets(cluster, node);
-  const record = await spawnNode(
-    cluster.paths,
-    node,
-    etcdCommand(cluster, node).toSpliced(1, 0, ...extra),
-  );
+  const record = await spawnNode(cluster.paths, node, etcdCommand(cluster, node, extra));
   await confirmAddresses(cluster.paths, [node]).catch(async (cause: unknown) => {
     await killProcess(record);
     throw cause;
@@ -65,19 +70,28 @@ export async function spawnEtcd(cluster: Cluster, node: string): Promise<PidReco
 }
 
 /** The data directory comes last, so that the process can be recognized (processes.ts). */
-export function etcdCommand(cluster: Cluster, node: string): readonly string[] {
+export function etcdCommand(
+  cluster: Cluster,
+  node: string,
+  extra: EtcdSettings = {},
+): readonly string[] {
   const { file, paths, nodes } = cluster;
   const own = ownPorts(cluster, node);
   const advertised = publicPorts(cluster, node);
-  const url = (port: number) => `http://127.0.0.1:${port}`;
+  const settings = { ...file.etcd?.settings, ...extra };
+  const secure = { client: hasTls(file.etcd) ? 's' : '', peer: '' };
+  const url = (port: number, name: 'client' | 'peer' = 'peer') =>
+    `http${secure[name]}://127.0.0.1:${port}`;
   const ownUrl = (name: 'client' | 'peer') => {
     const socket = socketOf(cluster, node, name);
-    return socket === undefined ? url(own[name]) : `unix://${basename(socket)}`;
+    return socket === undefined
+      ? url(own[name], name)
+      : `unix${secure[name]}://${basename(socket)}`;
   };
   const flags = {
     name: node,
     'listen-client-urls': ownUrl('client'),
-    'advertise-client-urls': url(advertised.client),
+    'advertise-client-urls': url(advertised.client, 'client'),
     'listen-peer-urls': ownUrl('peer'),
     'initial-advertise-peer-urls': url(advertised.peer),
     'initial-cluster': nodes
@@ -86,5 +100,9 @@ export function etcdCommand(cluster: Cluster, node: string): readonly string[] {
     'initial-cluster-token': file.clusterId,
     'data-dir': dirname(etcdMemberDirectory(nodePaths(paths, node))),
   };
-  return ['etcd', ...Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value])];
+  return [
+    'etcd',
+    ...Object.entries(settings).map(([name, value]) => `--${name}=${value}`),
+    ...Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]),
+  ];
 }

@@ -40,7 +40,7 @@ const pollMs = 5;
 
 /**
  * Returns the environment for nodes. NODE_EXTRA_CA_CERTS is removed, because nodes do not use TLS and
- * reading it doubles their startup time. ETCD_ variables would conflict with etcd's arguments, so they are
+ * reading it doubles their startup time. etcd gets its ETCD_ variables as flags (etcd-plan.ts), so they are
  * removed too, except ETCD_UNSUPPORTED_ARCH, which some machines need.
  */
 function nodeEnvironment(): NodeJS.ProcessEnv {

@@ -24,7 +24,7 @@ import type { ActiveFault } from '../../foundation/faults/file.ts';
 import { followJumps } from '../../foundation/home/clock-file.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import { labelsOf } from '../../foundation/wire/cluster-file.ts';
+import { hasTls, labelsOf } from '../../foundation/wire/cluster-file.ts';
 import { allClusters, type Cluster, consensusOf, kindOf } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { networkMark } from '../faults/fault-effects.ts';
@@ -192,7 +192,7 @@ function collectAnswers(answers: readonly NodeAnswer<NodeStatus>[]): Omit<Respon
   };
 }
 
-function assertNotRefused(answers: readonly NodeAnswer<NodeStatus>[]): void {
+export function assertNotRefused(answers: readonly NodeAnswer<NodeStatus>[]): void {
   for (const answer of answers) {
     if (!answer.ok && refusals.includes(answer.error.code)) throw answer.error;
   }
@@ -236,7 +236,11 @@ function reportFrom(
       partitions: 0,
       replicationFactor: 0,
     }),
-    ...(etcd && { endpoints: members.map(({ addresses }) => endpointOf(addresses.client)) }),
+    ...(etcd && {
+      endpoints: members.map(
+        ({ addresses }) => `${hasTls(etcd) ? 'https://' : ''}${endpointOf(addresses.client)}`,
+      ),
+    }),
   };
   const diskLoss = readDiskLoss(cluster.paths, cluster.file);
   const report = clusterReport({
@@ -247,6 +251,7 @@ function reportFrom(
     control: currentRow(cluster, control),
     isNewcomer: (node) => isNewcomer(cluster, node),
     locks: control?.locks ?? [],
+    leases: control?.leases,
     faults: faults.map(faultReport),
     faultsProblem: problem,
     warnings,

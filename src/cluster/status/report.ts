@@ -11,7 +11,7 @@ import type {
   OpenTransaction,
   PeerStatus,
 } from '../../core/model/status.ts';
-import type { LockInfo } from '../../database/client/api.ts';
+import type { ControlState, LockInfo } from '../../database/client/api.ts';
 import type { DiskLoss } from '../../database/faults/lost-disks.ts';
 import { type GroupView, reached } from '../../database/status/group-views.ts';
 import {
@@ -220,6 +220,7 @@ export interface ClusterReport extends HealthReport {
   readonly membership: MembershipReport & MembershipChanges;
   /** Sorted by name. */
   readonly locks: readonly LockInfo[];
+  readonly leases?: ControlState['leases'];
   /** Transactions that lock keys at the moment. */
   readonly transactions: readonly OpenTransaction[];
   readonly faults: readonly FaultReport[];
@@ -255,6 +256,7 @@ interface ReportInput extends Omit<HealthFacts, 'partitions'> {
   /** Has the node begun a join that is not known to have finished? Default: any node may have. */
   readonly isNewcomer?: (node: string) => boolean;
   readonly locks?: readonly LockInfo[];
+  readonly leases?: ControlState['leases'];
   readonly faults?: readonly FaultReport[];
   readonly aheadMs?: number;
   readonly faultsProblem?: string | null;
@@ -286,6 +288,7 @@ export function clusterReport(input: ReportInput): ClusterReport {
     data: dataReport({ partitions, answers, names, moves }),
     membership: { ...membershipReport(answers), ...membershipChanges(names, row, moves, input) },
     locks: input.locks ?? [],
+    ...(input.leases && { leases: input.leases }),
     transactions: answers.flatMap(({ transactions }) => transactions),
     faults: input.faults ?? [],
     aheadMs: input.aheadMs ?? 0,

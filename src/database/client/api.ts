@@ -390,8 +390,24 @@ export interface ControlState {
   readonly row: ControlRow;
   /** Locks that are held, sorted by name. */
   readonly locks: readonly LockInfo[];
+  /** Only on etcd, and only if the user may list them. */
+  readonly leases?: LeaseList;
   /** The node that responded. */
   readonly from: string;
+}
+
+/** The leases of an etcd cluster, except those that only carry the TTL of a value. */
+export interface LeaseList {
+  readonly listed: readonly {
+    /** In hexadecimal, as etcdctl shows it. */
+    readonly id: string;
+    readonly leftMs: number;
+    readonly keyCount: number;
+    /** The first ten. */
+    readonly keys: readonly string[];
+  }[];
+  /** How many more there are. Their locks are not shown either. */
+  readonly unlisted: number;
 }
 
 export interface AdministerOptions {

@@ -335,7 +335,7 @@ export class Database implements Db {
     const states = answers.flatMap((one) => (one.ok ? [{ ...one.answer, from: one.node }] : []));
     const [newest] = states.sort((a, b) => b.index - a.index);
     if (newest === undefined) throw firstError(answers);
-    const { index, row, locks, from } = newest;
+    const { kind, locks, ...state } = newest;
     // Only the leader knows when a lease ends, and another node may have applied as much.
     const timed = states.flatMap((state) => state.locks).filter((lock) => 'freeInMs' in lock);
     const infos = locks.map((lock) => {
@@ -343,7 +343,7 @@ export class Database implements Db {
         name === lock.name && holder?.token === lock.holder?.token;
       return lockInfo({ ...timed.find(isSame), ...lock }, this.#requests);
     });
-    return { index, row, from, locks: infos };
+    return { ...state, locks: infos };
   }
 
   join(member: Member, options: AdministerOptions = {}): Promise<{ index: number }> {
@@ -503,6 +503,6 @@ function lockInfo(lock: LockStatus, { platform }: Requests): LockInfo {
   const { name, holder, client, waiting, freeInMs = null } = lock;
   if (holder === null) return { name, holder, token: null, ageMs: null, waiting, freeInMs };
   const { value, token, since } = holder;
-  const ageMs = Math.max(0, platform.wallMs() - since);
+  const ageMs = since === 0 ? null : Math.max(0, platform.wallMs() - since);
   return { name, holder: { client, value }, token, ageMs, waiting, freeInMs };
 }

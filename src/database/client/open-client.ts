@@ -19,12 +19,12 @@ async function openCluster(
   const { etcd } = access;
   if (etcd === undefined) return openDatabase({ access, ...options });
   const { openEtcd } = await import('../etcd/engine.ts');
-  const { parseEtcdUrl } = await import('../etcd/address.ts');
+  const { accessTo } = await import('../etcd/address.ts');
   const members = access.nodes.map(({ node, address }) => {
     return { node, server: address.replace('tcp://', ''), others: etcd.others?.[node] ?? [] };
   });
   return openEtcd(
-    parseEtcdUrl(etcd.url),
+    accessTo(etcd),
     { members, clusterId: etcd.id ?? null },
     options,
     access.readFacts,

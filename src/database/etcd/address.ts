@@ -6,13 +6,28 @@ import { isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
 import { DsysError, errorMessage, withoutPassword } from '../../foundation/errors.ts';
 import { readVariable } from '../../foundation/input/arguments.ts';
+import type { EtcdFacts } from '../../foundation/wire/cluster-file.ts';
 
-export interface EtcdAddress {
+export interface EtcdAccess {
+  /** null for an unencrypted connection. The system's defaults apply to absent fields. */
+  readonly tls: {
+    readonly ca?: Buffer;
+    readonly cert?: Buffer;
+    readonly key?: Buffer;
+    /** `ca` is the server's own certificate, so neither its issuer nor its names matter. */
+    readonly isPinned?: boolean;
+  } | null;
+  readonly login: {
+    readonly name: string;
+    readonly password: string;
+    /** The cluster may have no users, so the login waits until a server asks for it. */
+    readonly isOnDemand?: boolean;
+  } | null;
+}
+
+export interface EtcdAddress extends EtcdAccess {
   /** `host:port` */
   readonly servers: readonly string[];
-  /** null for an unencrypted connection. The system's defaults apply to absent fields. */
-  readonly tls: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer } | null;
-  readonly login: { readonly name: string; readonly password: string } | null;
 }
 
 /** A login needs a scheme before it, because errors can mask a password only in a complete URL. */
@@ -33,6 +48,17 @@ export function parseEtcdUrl(url: string): EtcdAddress {
     tls: asksForTls(options) ? Object.fromEntries(certificates) : null,
     login: login === undefined ? null : loginOf(login),
   };
+}
+
+/** A cluster that dsys has started is used as root, and with the certificate of its servers. */
+export function accessTo({ url, isAttached, settings = {} }: EtcdFacts): EtcdAccess {
+  if (isAttached) return parseEtcdUrl(url);
+  const password = readVariable('DSYS_ETCD_PASSWORD');
+  const login = password ? { name: 'root', password, isOnDemand: true } : null;
+  const { 'cert-file': certFile, 'key-file': keyFile = '' } = settings;
+  if (certFile === undefined) return { login, tls: null };
+  const cert = readCertificate(certFile);
+  return { login, tls: { ca: cert, cert, key: readCertificate(keyFile), isPinned: true } };
 }
 
 /** The address as cluster.json stores it: with `etcd://`, and with paths that work from any directory. */

@@ -17,31 +17,36 @@ import {
   type Success,
 } from '../client/dispatch/call.ts';
 import { aborted, closed } from '../client/dispatch/failures.ts';
+import { invalid } from '../client/dispatch/requests.ts';
 import { RoutingTable } from '../client/dispatch/routing.ts';
 import type { ClientPlatform } from '../client/platform/platform.ts';
 import { reservedKey } from '../client/validation/reserved-keys.ts';
-import { type EtcdAddress, parseEtcdUrl } from './address.ts';
+import { type EtcdAccess, parseEtcdUrl } from './address.ts';
+import { Increments } from './increments.ts';
 import { KeyOperations } from './key-operations.ts';
 import { Locks } from './lock-keys.ts';
 import { type EtcdCluster, findMembers } from './members.ts';
 import { type EtcdCall, Servers } from './servers.ts';
 import { Statuses } from './statuses.ts';
-import { isReserved, lockPrefix } from './values.ts';
+import { Turns } from './turns.ts';
+import { bytesMark, isReserved, lockPrefix } from './values.ts';
 import { EtcdWatches } from './watches.ts';
 
 class EtcdEngine implements Engine {
-  readonly hasTurns = false;
   readonly #servers: Servers;
   readonly #keys: KeyOperations;
+  readonly #increments: Increments;
   readonly #watches: EtcdWatches;
   readonly #locks: Locks;
   readonly #statuses: Statuses;
+  readonly #turns = new Turns();
   readonly #open = new Set<EtcdCall>();
   #isClosed = false;
 
   constructor(servers: Servers) {
     this.#servers = servers;
     this.#keys = new KeyOperations(servers);
+    this.#increments = new Increments(servers);
     this.#watches = new EtcdWatches(servers);
     this.#locks = new Locks(servers, this.#watches);
     this.#statuses = new Statuses(servers, this.#locks);
@@ -96,16 +101,19 @@ class EtcdEngine implements Engine {
     expectOperation('etcd', call);
     const { operation } = call;
     if (keysPutBy(operation).some(isReserved)) throw reservedKey(lockPrefix, 'locks in etcd');
+    if (prefixOf(operation).includes(bytesMark))
+      throw invalid('a prefix must be text: end it before the bytes of the key');
     switch (operation.kind) {
       case 'get':
-        return this.#keys.get(call, operation);
+        if (!operation.turn) return this.#keys.get(call, operation);
+        return this.#turns.take(call, operation.key, () => this.#keys.get(call, operation));
       case 'put':
       case 'delete':
         return this.#keys.write(call, operation);
       case 'delete-range':
         return this.#keys.deleteRange(call, operation);
       case 'increment':
-        return this.#keys.increment(call, operation);
+        return this.#increments.add(call, operation);
       case 'scan':
         return this.#keys.scan(call, operation);
       case 'pin':
@@ -115,7 +123,7 @@ class EtcdEngine implements Engine {
       case 'conflicts':
         return { kind: 'conflicts', conflicts: [], next: null };
       case 'transact':
-        return this.#keys.transact(call, operation);
+        return this.#turns.during(operation, () => this.#keys.transact(call, operation));
       case 'watch':
         return this.#watches.response(call, operation);
       case 'lease-begin':
@@ -150,7 +158,7 @@ interface EtcdOptions {
 
 /** Opens an etcd cluster with the interface of the client library. */
 export function openEtcd(
-  address: Pick<EtcdAddress, 'tls' | 'login'>,
+  address: EtcdAccess,
   { members, clusterId }: EtcdCluster,
   { platform, name }: EtcdOptions,
   readFacts?: ClusterAccess['readFacts'],
@@ -173,6 +181,11 @@ export function openEtcd(
 export async function connectToEtcd(url: string, options: EtcdOptions): Promise<Database> {
   const address = parseEtcdUrl(url);
   return openEtcd(address, await findMembers(address), options);
+}
+
+function prefixOf(operation: EtcdCall['operation']): string {
+  if (operation.kind === 'watch') return operation.what === 'key' ? '' : operation.text;
+  return 'prefix' in operation ? operation.prefix : '';
 }
 
 function keysPutBy(operation: EtcdCall['operation']): readonly string[] {

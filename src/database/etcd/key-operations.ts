@@ -9,11 +9,12 @@ import type {
   TransactOperation,
   WriteOperation,
 } from '../../core/model/operation.ts';
-import type { ReadValue } from '../../core/model/transaction.ts';
+import type { ReadValue, TransactionRead } from '../../core/model/transaction.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
+import { monotonicMs, setTimeout, wallMs } from '../../foundation/real-time.ts';
 import type { Call, Success } from '../client/dispatch/call.ts';
-import { textOf } from '../client/dispatch/requests.ts';
+import type { ResultOf } from '../client/dispatch/requests.ts';
+import { deadlineOf, unlessExpired } from './leases.ts';
 import {
   type KeyValue,
   KVService,
@@ -25,10 +26,11 @@ import {
 } from './rpc.ts';
 import { hasReason, refusal } from './rpc-failures.ts';
 import type { EtcdCall, Servers } from './servers.ts';
-import { type Aborted, EtcdTransaction } from './txn.ts';
+import { type Aborted, type Committed, EtcdTransaction } from './txn.ts';
 import {
   bytesOf,
   isReserved,
+  keyBytes,
   keyText,
   lockPrefix,
   missingAt,
@@ -47,7 +49,10 @@ interface Found {
   readonly via: NodeId;
 }
 
-const wholeNumber = /^-?\d+$/;
+type Kept = { readonly lease: bigint | undefined };
+
+const backoffMsMin = 10;
+const backoffMsMax = 200;
 /** etcd times out on a very large delete, but counts all remaining keys of the range for each page. */
 const deletedKeysMax = 10_000;
 
@@ -58,36 +63,60 @@ export class KeyOperations {
     this.#servers = servers;
   }
 
-  async get(call: EtcdCall, { key }: Of<'get'>): Promise<Success> {
-    const { found, missing, via } = call.fence
+  async get(call: EtcdCall, { key }: Of<'get'>): Promise<ResultOf<'read'>> {
+    const read = call.fence
       ? await this.#readFenced(call, key)
-      : await this.#read(call, key);
+      : await readKey(this.#servers, call, key);
+    const { missing, via } = read;
+    const found = unlessExpired(read.found);
     if (found === undefined) return { kind: 'read', value: null, version: missing, via };
     return { kind: 'read', ...(await this.#stored(call, found)), via };
   }
 
   async write(call: EtcdCall, operation: Of<'put' | 'delete'>): Promise<Success> {
     const { key, ifVersion } = operation;
-    const transaction = new EtcdTransaction(this.#servers, call);
-    if (ifVersion !== null) transaction.expect(key, ifVersion);
-    if (operation.kind === 'delete') transaction.delete(key);
-    else if (operation.keepsTtl) return this.#putKeepingTtl(call, operation);
-    else if (operation.ttlMs === undefined)
-      transaction.put(key, operation.value, BigInt(operation.lease ?? 0));
-    else await transaction.putFor(operation.ttlMs, key, operation.value);
-    const done = await transaction.commit();
+    const keeps = operation.kind === 'put' && operation.keepsTtl ? [key] : [];
+    const done = await this.#commit(
+      call,
+      keeps,
+      ifVersion === null ? [] : [{ key, version: ifVersion }],
+      (transaction, kept) =>
+        operation.kind === 'delete'
+          ? transaction.delete(key)
+          : transaction.put(key, operation.value, kept.get(key) ?? operation),
+    );
     if (done.why !== null) throw refusedBy(call, done);
     const { version, via } = done;
     return { kind: 'written', version, acks: [], number: null, via };
   }
 
-  #putKeepingTtl(call: EtcdCall, { key, value, ifVersion }: Of<'put'>): Promise<Success> {
-    return this.#replace(call, key, (found, transaction) => {
-      if (ifVersion !== null && ifVersion !== Number(found?.modRevision ?? 0n))
-        throw refusal(call, 'condition-failed', { version: found ? versionOf(found) : null });
-      transaction.put(key, value, found?.lease);
-      return null;
-    });
+  /**
+   * Commits the steps if the `checks` hold. The keys in `keeps` keep their leases, and thus their TTLs. So
+   * they are read first, and again if another client changes one in between.
+   */
+  async #commit(
+    call: EtcdCall,
+    keeps: readonly string[],
+    checks: readonly TransactionRead[],
+    addSteps: (transaction: EtcdTransaction, kept: ReadonlyMap<string, Kept>) => void,
+  ): Promise<Committed | Aborted> {
+    for (let conflicts = 0; ; await backOff(call, ++conflicts)) {
+      const transaction = new EtcdTransaction(this.#servers, call);
+      const unchecked = new Set(keeps);
+      for (const { key, version } of checks) {
+        if (version === null) continue;
+        transaction.expect(key, version);
+        unchecked.delete(key);
+      }
+      const kept = keeps.map(async (key) => {
+        const { found } = await readKey(this.#servers, call, key);
+        if (unchecked.has(key)) transaction.expectUnchanged(key, found);
+        return [key, { lease: unlessExpired(found)?.lease }] as const;
+      });
+      addSteps(transaction, new Map(await Promise.all(kept)));
+      const done = await transaction.commit();
+      if (done.why?.reason !== 'changed' || !unchecked.has(done.why.name)) return done;
+    }
   }
 
   async deleteRange(call: EtcdCall, operation: RangeDelete): Promise<Success> {
@@ -95,53 +124,19 @@ export class KeyOperations {
     if (operation.lease)
       return { kind: 'deleted', version: missingAt(undefined), count: 0, next: null };
     const { rest, ...range } = rangeWithoutLocks(operation);
-    const page = await this.#page(call, { ...range, keysOnly: true }, deletedKeysMax);
-    const { kvs, more } = textKeysOf(page);
-    const [first, last] = [kvs[0], kvs.at(-1)].map((each) => each && keyText(each.key));
-    if (first === undefined)
-      return { kind: 'deleted', version: missingAt(page.header), count: 0, next: rest };
-    const end = `${last}\0`;
-    const done = await new EtcdTransaction(this.#servers, call).delete(first, end).commit();
+    const { kvs, more, header } = await this.#page(
+      call,
+      { ...range, keysOnly: true },
+      deletedKeysMax,
+    );
+    const [first, last] = [kvs[0], kvs.at(-1)];
+    if (first === undefined || last === undefined)
+      return { kind: 'deleted', version: missingAt(header), count: 0, next: rest };
+    const end = `${keyText(last.key)}\0`;
+    const transaction = new EtcdTransaction(this.#servers, call);
+    const done = await transaction.deleteRange(first.key, keyBytes(end)).commit();
     if (done.why !== null) throw refusedBy(call, done);
     return { kind: 'deleted', version: done.version, count: done.deleted, next: more ? end : rest };
-  }
-
-  increment(call: EtcdCall, { key, delta, ttlMs }: Of<'increment'>): Promise<Success> {
-    return this.#replace(call, key, async (found, transaction) => {
-      const number = numberIn(found) + delta;
-      if (!Number.isSafeInteger(number))
-        throw refusal(call, 'not-a-number', {
-          message: `the value of ${key} is not a whole number, or it or the sum is beyond ±(2^53 - 1)`,
-        });
-      const value = bytesOf(String(number));
-      if (found === undefined && ttlMs !== undefined) await transaction.putFor(ttlMs, key, value);
-      else transaction.put(key, value, found?.lease);
-      return number;
-    });
-  }
-
-  /**
-   * Compare-and-swap, again if another client changed the key in between. `write` returns the sum, if any.
-   */
-  async #replace(
-    call: EtcdCall,
-    key: string,
-    write: (found: KeyValue | undefined, transaction: EtcdTransaction) => Promise<number> | null,
-  ): Promise<Success> {
-    for (;;) {
-      const { found } = await this.#read(call, key);
-      const transaction = new EtcdTransaction(this.#servers, call);
-      const number = await write(
-        found,
-        transaction.expect(key, logIndex(Number(found?.modRevision ?? 0n))),
-      );
-      const done = await transaction.commit();
-      if (done.why === null)
-        return { kind: 'written', version: done.version, acks: [], number, via: done.via };
-      if (done.why.reason === 'fenced') throw refusedBy(call, done);
-      if (monotonicMs() >= call.deadline)
-        throw refusal(call, 'timeout', { message: 'other clients changed the key each time' });
-    }
   }
 
   /** etcd keeps every revision until it is compacted, so a pin is only the present revision. */
@@ -167,7 +162,7 @@ export class KeyOperations {
       return read();
     });
     const index = revision > 0 ? logIndex(revision) : revisionIn(page.header);
-    const { kvs, more } = textKeysOf(page);
+    const { kvs, more } = page;
     const count = counts && {
       count: Number(page.count) - (await this.#countLocks(call, interval, index)),
     };
@@ -178,7 +173,7 @@ export class KeyOperations {
     }
     const entries = await Promise.all(
       kvs
-        .filter(({ key }) => !isReserved(key))
+        .filter((each) => !isReserved(each.key) && unlessExpired(each))
         .map(async (each) => {
           return {
             ...(await this.#stored(call, each)),
@@ -224,36 +219,22 @@ export class KeyOperations {
   }
 
   async transact(call: EtcdCall, { parts }: TransactOperation): Promise<Success> {
-    const transaction = new EtcdTransaction(this.#servers, call);
-    for (const { part } of parts) {
-      for (const fence of part.fences) transaction.fence(fence);
-      for (const { key, version } of part.reads) {
-        if (version === null) transaction.read(key);
-        else transaction.expect(key, version);
-      }
-      for (const { key, value, ttlMs, lease = 0 } of part.writes) {
+    const reads = parts.flatMap(({ part }) => part.reads);
+    const writes = parts.flatMap(({ part }) => part.writes);
+    const gets = reads.filter(({ version }) => version === null);
+    const keeps = writes.flatMap(({ key, value, ttlMs }) => (value && ttlMs === null ? key : []));
+    const done = await this.#commit(call, keeps, reads, (transaction, kept) => {
+      for (const fence of parts.flatMap(({ part }) => part.fences)) transaction.fence(fence);
+      for (const { key } of gets) transaction.read(key);
+      for (const { key, value, ttlMs, lease } of writes) {
         if (value === null) transaction.delete(key);
-        else if (ttlMs === 0) transaction.put(key, value, BigInt(lease));
-        else if (ttlMs !== null) await transaction.putFor(ttlMs, key, value);
-        else {
-          // Keep the key's lease, and thus its TTL, on the condition that nobody changes the key in the
-          // meantime.
-          const { found } = await this.#read(call, key);
-          const isExpected = part.reads.some((read) => read.key === key && read.version !== null);
-          if (!isExpected) transaction.expect(key, logIndex(Number(found?.modRevision ?? 0n)));
-          transaction.put(key, value, found?.lease);
-        }
+        else transaction.put(key, value, kept.get(key) ?? { lease, ttlMs: ttlMs ?? 0 });
       }
-    }
-    const done = await transaction.commit();
+    });
     if (done.why !== null)
       return { kind: 'transacted', txn: '', outcome: 'aborted', why: done.why, values: [] };
-    // The transaction has committed, but the lookups below can still fail. Count it as unresolved, so that
-    // such an error does not claim that nothing was changed.
-    call.unresolved += 1;
-    const read = parts.flatMap(({ part }) => part.reads.filter(({ version }) => version === null));
-    const values = read.map(async ({ key }): Promise<ReadValue> => {
-      const found = done.values.get(key);
+    const values = gets.map(async ({ key }, at): Promise<ReadValue> => {
+      const found = done.values[at];
       return found === undefined
         ? { key, value: null, version: null }
         : { key, ...(await this.#stored(call, found)) };
@@ -268,26 +249,19 @@ export class KeyOperations {
     };
   }
 
-  async #read(call: EtcdCall, key: string): Promise<Found> {
-    const isLocal = call.consistency === 'one';
-    const request = RangeRequest.fromPartial({ key: bytesOf(key), serializable: isLocal });
-    const { response, via } = await this.#servers.ask(call, [KVService.range, request], {
-      isLocal,
-    });
-    return { found: response.kvs[0], missing: missingAt(response.header), via };
-  }
-
   async #readFenced(call: EtcdCall, key: string): Promise<Found> {
     const done = await new EtcdTransaction(this.#servers, call).read(key).commit();
     if (done.why !== null) throw refusedBy(call, done);
     const missing = { ...done.version, index: logIndex(0) };
-    return { found: done.values.get(key), missing, via: done.via };
+    return { found: done.values[0], missing, via: done.via };
   }
 
   async #stored(call: EtcdCall, found: KeyValue): Promise<Stored> {
     const { value, lease } = found;
     const stored = { value, version: versionOf(found) };
     if (lease === 0n) return stored;
+    const expiresAt = deadlineOf(lease);
+    if (expiresAt !== null) return { ...stored, expiresAt };
     const request = LeaseTimeToLiveRequest.create({ ID: lease });
     // Only the leader knows the remaining TTL, but reads at `one` must also work without a leader.
     const isOptional = call.consistency === 'one';
@@ -303,23 +277,26 @@ export class KeyOperations {
   }
 }
 
-/** Cuts a page before the first key that is not text. Throws if that is the very first key. */
-function textKeysOf({ kvs, more }: RangeResponse): Pick<RangeResponse, 'kvs' | 'more'> {
-  const end = kvs.findIndex(({ key }) => textOf(key) === null);
-  if (end < 0) return { kvs, more };
-  if (end === 0) keyText(kvs[0]?.key ?? Buffer.alloc(0));
-  return { kvs: kvs.slice(0, end), more: true };
+/** The value may have expired. */
+export async function readKey(servers: Servers, call: EtcdCall, key: string): Promise<Found> {
+  const isLocal = call.consistency === 'one';
+  const request = RangeRequest.fromPartial({ key: keyBytes(key), serializable: isLocal });
+  const { response, via } = await servers.ask(call, [KVService.range, request], { isLocal });
+  return { found: response.kvs[0], missing: missingAt(response.header), via };
 }
 
-/** The value as an integer: 0 if it is missing, and NaN if it is not a safe integer. */
-function numberIn(found: KeyValue | undefined): number {
-  if (found === undefined) return 0;
-  const text = textOf(found.value) ?? '';
-  return wholeNumber.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : Number.NaN;
+/** Waits for a random time after a conflict, so that the same clients do not collide again. */
+export async function backOff(call: EtcdCall, conflicts: number): Promise<void> {
+  const leftMs = call.deadline - monotonicMs();
+  // A write that is sent just before the deadline would end with an unknown outcome.
+  if (leftMs < 2 * backoffMsMax && leftMs < call.timeoutMs / 8)
+    throw refusal(call, 'timeout', { message: 'other clients changed the key each time' });
+  const delayMs = Math.random() * Math.min(backoffMsMin * 2 ** conflicts, backoffMsMax, leftMs / 8);
+  await new Promise((resolve) => setTimeout(resolve, delayMs));
 }
 
 /** Why a read or write of a single key was not executed. */
-function refusedBy(call: Call, { why, version }: Aborted): DsysError {
+export function refusedBy(call: Call, { why, version }: Aborted): DsysError {
   if (why.reason !== 'fenced') return refusal(call, 'condition-failed', { version });
   return refusal(call, 'fenced', { message: `another client has held the lock ${why.name} since` });
 }

@@ -6,6 +6,7 @@ import type { LockHolder, LockOperation, LockStatus } from '../../core/model/loc
 import { jsonObjectIn } from '../../foundation/atomic-files.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
 import type { Success } from '../client/dispatch/call.ts';
+import { beginLease, endLease } from './leases.ts';
 import {
   type KeyValue,
   KVService,
@@ -15,8 +16,8 @@ import {
 } from './rpc.ts';
 import { refusal } from './rpc-failures.ts';
 import type { EtcdCall, Servers } from './servers.ts';
-import { beginLease, EtcdTransaction, endLease } from './txn.ts';
-import { bytesOf, lockKey, lockNameIn, lockRange, revisionIn } from './values.ts';
+import { EtcdTransaction } from './txn.ts';
+import { bytesOf, keyText, lockKey, lockPrefix, lockRange, revisionIn } from './values.ts';
 import type { EtcdWatches } from './watches.ts';
 
 type Of<Kind> = Extract<LockOperation, { readonly kind: Kind }>;
@@ -59,10 +60,9 @@ export class Locks {
       KVService.range,
       RangeRequest.fromPartial(lockRange),
     ]);
-    return response.kvs.flatMap((found) => {
+    return response.kvs.map((found) => {
       const { client, ...holder } = holderIn(found);
-      const name = lockNameIn(found.key);
-      return name === null ? [] : [{ name, holder, client, waiting: 0 }];
+      return { name: keyText(found.key).slice(lockPrefix.length), holder, client, waiting: 0 };
     });
   }
 
@@ -75,7 +75,7 @@ export class Locks {
       const since = wallMs();
       const done = await new EtcdTransaction(this.#servers, call)
         .expect(lockKey(name), logIndex(0))
-        .put(lockKey(name), bytesOf(JSON.stringify({ client, value, since })), BigInt(lease))
+        .put(lockKey(name), bytesOf(JSON.stringify({ client, value, since })), { lease })
         // A retry is safe. If an earlier attempt has taken the lock, the check below finds our own lease.
         .commit({ isRepeatable: true });
       if (done.why === null) return { lease, token: done.version.index, value, since };

@@ -4,7 +4,7 @@ import { logIndex, type NodeId, nodeId } from '../../core/model/ids.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { isNodeName } from '../../foundation/wire/schema.ts';
 import { newCall } from '../client/dispatch/call.ts';
-import type { EtcdAddress } from './address.ts';
+import type { EtcdAccess, EtcdAddress } from './address.ts';
 import {
   ClusterService,
   KVService,
@@ -34,8 +34,6 @@ export interface EtcdCluster {
   /** The members that serve clients and vote. */
   readonly members: readonly EtcdMember[];
 }
-
-type Access = Pick<EtcdAddress, 'tls' | 'login'>;
 
 /**
  * Maps member ids to node names. A member whose name is missing, invalid or not unique is named by its id.
@@ -114,7 +112,11 @@ async function expectNoUsers(servers: Servers): Promise<void> {
 }
 
 /** Treats each address as a member of its own, so that it can be queried individually. */
-function serversAt(access: Access, servers: readonly string[], clusterId: string | null = null) {
+function serversAt(
+  access: EtcdAccess,
+  servers: readonly string[],
+  clusterId: string | null = null,
+) {
   const members = [...new Set(servers)].map((server) => ({ node: server, server }));
   return new Servers(access, members, clusterId);
 }

@@ -1,7 +1,7 @@
 // The connection to one etcd server. Calls end with a response or an RpcError.
 
 import { isIP } from 'node:net';
-import { checkServerIdentity } from 'node:tls';
+import { checkServerIdentity, createSecureContext } from 'node:tls';
 import {
   type ChannelCredentials,
   Client,
@@ -60,7 +60,8 @@ const options = {
   // Without pings, a stream would not notice a paused server. etcd rejects more frequent pings.
   'grpc.keepalive_time_ms': 6000,
   'grpc.keepalive_timeout_ms': 3000,
-  'grpc.max_receive_message_length': 64 * mebibyte,
+  // The response to a transaction has the values that it has replaced: up to 128, of 1.5 MiB each.
+  'grpc.max_receive_message_length': 200 * mebibyte,
   'grpc.use_local_subchannel_pool': 1,
   'grpc.enable_http_proxy': 0,
 };
@@ -198,8 +199,11 @@ export class RpcConnection {
 
 function credentialsOf(tls: EtcdAddress['tls'], host: string): ChannelCredentials {
   if (tls === null) return credentials.createInsecure();
-  return credentials.createSsl(tls.ca ?? null, tls.key ?? null, tls.cert ?? null, {
-    checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
+  const { isPinned = false, ...files } = tls;
+  const context = createSecureContext({ ...files, allowPartialTrustChain: isPinned });
+  return credentials.createFromSecureContext(context, {
+    checkServerIdentity: (_, certificate) =>
+      isPinned ? undefined : checkServerIdentity(host, certificate),
   });
 }
 
@@ -223,8 +227,8 @@ function rpcError({ code, details }: ServiceError): RpcError {
   // With these errors, the request was accepted and may still be executed.
   const isOpen = /timed out|stopped|leader changed|request cancell?ed/.test(reason ?? '');
   if (reason !== undefined) return new RpcError(isOpen ? 'lost' : 'refused', reason);
-  // etcd 3.4 refuses a maintenance request with this text, and without a status code.
-  if (details === 'auth: permission denied') return new RpcError('refused', 'permission denied');
+  // etcd 3.4 refuses a maintenance request with such a text, and without a status code.
+  if (details.startsWith('auth: ')) return new RpcError('refused', details.slice('auth: '.length));
   if (/^(No connection established|Name resolution failed)/.test(details)) {
     const cause = /Last error: (?:Error: )?(.*?)\.?\s+Resolution note:/s.exec(details)?.[1];
     return new RpcError('unreachable', reasonIn(cause ?? details));

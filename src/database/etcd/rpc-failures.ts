@@ -38,7 +38,12 @@ const refusals: readonly (readonly [RegExp, ErrorCode, string])[] = [
     'check the user and the password; if the address has no password, set DSYS_ETCD_PASSWORD',
   ],
   [
-    /authentication|permission|user name|auth token|auth store/,
+    /user name is empty/,
+    'unauthorized',
+    'for a local cluster, set DSYS_ETCD_PASSWORD to the password of root; for another, use etcd://USER:PASSWORD@HOST',
+  ],
+  [
+    /authentication|permission|auth token|auth store/,
     'unauthorized',
     'connect as a user who may do this: etcd://USER:PASSWORD@HOST',
   ],

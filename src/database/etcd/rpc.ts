@@ -33,6 +33,7 @@ export interface RangeRequest {
   limit: bigint;
   revision: bigint;
   sortOrder: RangeRequest_SortOrder;
+  sortTarget: RangeRequest_SortTarget;
   serializable: boolean;
   keysOnly: boolean;
   countOnly: boolean;
@@ -47,6 +48,16 @@ export namespace RangeRequest_SortOrder {
   export type DESCEND = typeof RangeRequest_SortOrder.DESCEND;
 }
 
+export const RangeRequest_SortTarget = { KEY: 0, CREATE: 2, VALUE: 4 } as const;
+
+export type RangeRequest_SortTarget = typeof RangeRequest_SortTarget[keyof typeof RangeRequest_SortTarget];
+
+export namespace RangeRequest_SortTarget {
+  export type KEY = typeof RangeRequest_SortTarget.KEY;
+  export type CREATE = typeof RangeRequest_SortTarget.CREATE;
+  export type VALUE = typeof RangeRequest_SortTarget.VALUE;
+}
+
 export interface RangeResponse {
   header: ResponseHeader | undefined;
   kvs: KeyValue[];
@@ -58,15 +69,21 @@ export interface PutRequest {
   key: Buffer;
   value: Buffer;
   lease: bigint;
+  prevKv: boolean;
+}
+
+export interface PutResponse {
+  prevKv: KeyValue | undefined;
 }
 
 export interface DeleteRangeRequest {
   key: Buffer;
   rangeEnd: Buffer;
+  prevKv: boolean;
 }
 
 export interface DeleteRangeResponse {
-  deleted: bigint;
+  prevKvs: KeyValue[];
 }
 
 export interface RequestOp {
@@ -77,7 +94,7 @@ export interface RequestOp {
 }
 
 export interface ResponseOp {
-  response: { $case: "responseRange"; value: RangeResponse } | {
+  response: { $case: "responseRange"; value: RangeResponse } | { $case: "responsePut"; value: PutResponse } | {
     $case: "responseDeleteRange";
     value: DeleteRangeResponse;
   } | undefined;
@@ -87,7 +104,10 @@ export interface Compare {
   result: Compare_CompareResult;
   target: Compare_CompareTarget;
   key: Buffer;
-  targetUnion: { $case: "createRevision"; value: bigint } | { $case: "modRevision"; value: bigint } | undefined;
+  targetUnion: { $case: "createRevision"; value: bigint } | { $case: "modRevision"; value: bigint } | {
+    $case: "lease";
+    value: bigint;
+  } | undefined;
 }
 
 export const Compare_CompareResult = { EQUAL: 0, GREATER: 1, LESS: 2 } as const;
@@ -100,7 +120,7 @@ export namespace Compare_CompareResult {
   export type LESS = typeof Compare_CompareResult.LESS;
 }
 
-export const Compare_CompareTarget = { VERSION: 0, CREATE: 1, MOD: 2 } as const;
+export const Compare_CompareTarget = { VERSION: 0, CREATE: 1, MOD: 2, LEASE: 4 } as const;
 
 export type Compare_CompareTarget = typeof Compare_CompareTarget[keyof typeof Compare_CompareTarget];
 
@@ -108,6 +128,7 @@ export namespace Compare_CompareTarget {
   export type VERSION = typeof Compare_CompareTarget.VERSION;
   export type CREATE = typeof Compare_CompareTarget.CREATE;
   export type MOD = typeof Compare_CompareTarget.MOD;
+  export type LEASE = typeof Compare_CompareTarget.LEASE;
 }
 
 export interface TxnRequest {
@@ -195,12 +216,26 @@ export interface LeaseKeepAliveResponse {
 
 export interface LeaseTimeToLiveRequest {
   ID: bigint;
+  keys: boolean;
 }
 
 export interface LeaseTimeToLiveResponse {
   header: ResponseHeader | undefined;
   ID: bigint;
   TTL: bigint;
+  keys: Buffer[];
+}
+
+export interface LeaseLeasesRequest {
+}
+
+export interface LeaseStatus {
+  ID: bigint;
+}
+
+export interface LeaseLeasesResponse {
+  header: ResponseHeader | undefined;
+  leases: LeaseStatus[];
 }
 
 export interface Member {
@@ -477,6 +512,7 @@ function createBaseRangeRequest(): RangeRequest {
     limit: 0n,
     revision: 0n,
     sortOrder: 0,
+    sortTarget: 0,
     serializable: false,
     keysOnly: false,
     countOnly: false,
@@ -505,6 +541,9 @@ export const RangeRequest: MessageFns<RangeRequest> = {
     }
     if (message.sortOrder !== 0) {
       writer.uint32(40).int32(message.sortOrder);
+    }
+    if (message.sortTarget !== 0) {
+      writer.uint32(48).int32(message.sortTarget);
     }
     if (message.serializable !== false) {
       writer.uint32(56).bool(message.serializable);
@@ -571,6 +610,14 @@ export const RangeRequest: MessageFns<RangeRequest> = {
             message.sortOrder = reader.int32() as any;
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.sortTarget = reader.int32() as any;
+            continue;
+          }
           case 7: {
             if (tag !== 56) {
               break;
@@ -617,6 +664,7 @@ export const RangeRequest: MessageFns<RangeRequest> = {
     message.limit = (object.limit !== undefined && object.limit !== null) ? BigInt(object.limit) : 0n;
     message.revision = (object.revision !== undefined && object.revision !== null) ? BigInt(object.revision) : 0n;
     message.sortOrder = object.sortOrder ?? 0;
+    message.sortTarget = object.sortTarget ?? 0;
     message.serializable = object.serializable ?? false;
     message.keysOnly = object.keysOnly ?? false;
     message.countOnly = object.countOnly ?? false;
@@ -721,7 +769,7 @@ export const RangeResponse: MessageFns<RangeResponse> = {
 };
 
 function createBasePutRequest(): PutRequest {
-  return { key: Buffer.alloc(0), value: Buffer.alloc(0), lease: 0n };
+  return { key: Buffer.alloc(0), value: Buffer.alloc(0), lease: 0n, prevKv: false };
 }
 
 export const PutRequest: MessageFns<PutRequest> = {
@@ -737,6 +785,9 @@ export const PutRequest: MessageFns<PutRequest> = {
         throw new globalThis.Error("value provided for field message.lease of type int64 too large");
       }
       writer.uint32(24).int64(message.lease);
+    }
+    if (message.prevKv !== false) {
+      writer.uint32(32).bool(message.prevKv);
     }
     return writer;
   },
@@ -778,6 +829,14 @@ export const PutRequest: MessageFns<PutRequest> = {
             message.lease = reader.int64() as bigint;
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.prevKv = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -798,12 +857,70 @@ export const PutRequest: MessageFns<PutRequest> = {
     message.key = object.key ?? Buffer.alloc(0);
     message.value = object.value ?? Buffer.alloc(0);
     message.lease = (object.lease !== undefined && object.lease !== null) ? BigInt(object.lease) : 0n;
+    message.prevKv = object.prevKv ?? false;
+    return message;
+  },
+};
+
+function createBasePutResponse(): PutResponse {
+  return { prevKv: undefined };
+}
+
+export const PutResponse: MessageFns<PutResponse> = {
+  encode(message: PutResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.prevKv !== undefined) {
+      KeyValue.encode(message.prevKv, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PutResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePutResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.prevKv = KeyValue.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<PutResponse>): PutResponse {
+    return PutResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PutResponse>): PutResponse {
+    const message = createBasePutResponse();
+    message.prevKv = (object.prevKv !== undefined && object.prevKv !== null)
+      ? KeyValue.fromPartial(object.prevKv)
+      : undefined;
     return message;
   },
 };
 
 function createBaseDeleteRangeRequest(): DeleteRangeRequest {
-  return { key: Buffer.alloc(0), rangeEnd: Buffer.alloc(0) };
+  return { key: Buffer.alloc(0), rangeEnd: Buffer.alloc(0), prevKv: false };
 }
 
 export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
@@ -813,6 +930,9 @@ export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
     }
     if (message.rangeEnd.length !== 0) {
       writer.uint32(18).bytes(message.rangeEnd);
+    }
+    if (message.prevKv !== false) {
+      writer.uint32(24).bool(message.prevKv);
     }
     return writer;
   },
@@ -846,6 +966,14 @@ export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
             message.rangeEnd = Buffer.from(reader.bytes());
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.prevKv = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -865,21 +993,19 @@ export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
     const message = createBaseDeleteRangeRequest();
     message.key = object.key ?? Buffer.alloc(0);
     message.rangeEnd = object.rangeEnd ?? Buffer.alloc(0);
+    message.prevKv = object.prevKv ?? false;
     return message;
   },
 };
 
 function createBaseDeleteRangeResponse(): DeleteRangeResponse {
-  return { deleted: 0n };
+  return { prevKvs: [] };
 }
 
 export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
   encode(message: DeleteRangeResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.deleted !== 0n) {
-      if (BigInt.asIntN(64, message.deleted) !== message.deleted) {
-        throw new globalThis.Error("value provided for field message.deleted of type int64 too large");
-      }
-      writer.uint32(16).int64(message.deleted);
+    for (const v of message.prevKvs) {
+      KeyValue.encode(v!, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -897,12 +1023,12 @@ export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
-          case 2: {
-            if (tag !== 16) {
+          case 3: {
+            if (tag !== 26) {
               break;
             }
 
-            message.deleted = reader.int64() as bigint;
+            message.prevKvs.push(KeyValue.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -922,7 +1048,7 @@ export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
   },
   fromPartial(object: DeepPartial<DeleteRangeResponse>): DeleteRangeResponse {
     const message = createBaseDeleteRangeResponse();
-    message.deleted = (object.deleted !== undefined && object.deleted !== null) ? BigInt(object.deleted) : 0n;
+    message.prevKvs = object.prevKvs?.map((e) => KeyValue.fromPartial(e)) || [];
     return message;
   },
 };
@@ -1041,6 +1167,9 @@ export const ResponseOp: MessageFns<ResponseOp> = {
       case "responseRange":
         RangeResponse.encode(message.response.value, writer.uint32(10).fork()).join();
         break;
+      case "responsePut":
+        PutResponse.encode(message.response.value, writer.uint32(18).fork()).join();
+        break;
       case "responseDeleteRange":
         DeleteRangeResponse.encode(message.response.value, writer.uint32(26).fork()).join();
         break;
@@ -1067,6 +1196,14 @@ export const ResponseOp: MessageFns<ResponseOp> = {
             }
 
             message.response = { $case: "responseRange", value: RangeResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.response = { $case: "responsePut", value: PutResponse.decode(reader, reader.uint32()) };
             continue;
           }
           case 3: {
@@ -1101,6 +1238,12 @@ export const ResponseOp: MessageFns<ResponseOp> = {
       case "responseRange": {
         if (object.response?.value !== undefined && object.response?.value !== null) {
           message.response = { $case: "responseRange", value: RangeResponse.fromPartial(object.response.value) };
+        }
+        break;
+      }
+      case "responsePut": {
+        if (object.response?.value !== undefined && object.response?.value !== null) {
+          message.response = { $case: "responsePut", value: PutResponse.fromPartial(object.response.value) };
         }
         break;
       }
@@ -1145,6 +1288,12 @@ export const Compare: MessageFns<Compare> = {
           throw new globalThis.Error("value provided for field message.targetUnion.value of type int64 too large");
         }
         writer.uint32(48).int64(message.targetUnion.value);
+        break;
+      case "lease":
+        if (BigInt.asIntN(64, message.targetUnion.value) !== message.targetUnion.value) {
+          throw new globalThis.Error("value provided for field message.targetUnion.value of type int64 too large");
+        }
+        writer.uint32(64).int64(message.targetUnion.value);
         break;
     }
     return writer;
@@ -1203,6 +1352,14 @@ export const Compare: MessageFns<Compare> = {
             message.targetUnion = { $case: "modRevision", value: reader.int64() as bigint };
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.targetUnion = { $case: "lease", value: reader.int64() as bigint };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1233,6 +1390,12 @@ export const Compare: MessageFns<Compare> = {
       case "modRevision": {
         if (object.targetUnion?.value !== undefined && object.targetUnion?.value !== null) {
           message.targetUnion = { $case: "modRevision", value: BigInt(object.targetUnion.value) };
+        }
+        break;
+      }
+      case "lease": {
+        if (object.targetUnion?.value !== undefined && object.targetUnion?.value !== null) {
+          message.targetUnion = { $case: "lease", value: BigInt(object.targetUnion.value) };
         }
         break;
       }
@@ -2275,7 +2438,7 @@ export const LeaseKeepAliveResponse: MessageFns<LeaseKeepAliveResponse> = {
 };
 
 function createBaseLeaseTimeToLiveRequest(): LeaseTimeToLiveRequest {
-  return { ID: 0n };
+  return { ID: 0n, keys: false };
 }
 
 export const LeaseTimeToLiveRequest: MessageFns<LeaseTimeToLiveRequest> = {
@@ -2285,6 +2448,9 @@ export const LeaseTimeToLiveRequest: MessageFns<LeaseTimeToLiveRequest> = {
         throw new globalThis.Error("value provided for field message.ID of type int64 too large");
       }
       writer.uint32(8).int64(message.ID);
+    }
+    if (message.keys !== false) {
+      writer.uint32(16).bool(message.keys);
     }
     return writer;
   },
@@ -2310,6 +2476,14 @@ export const LeaseTimeToLiveRequest: MessageFns<LeaseTimeToLiveRequest> = {
             message.ID = reader.int64() as bigint;
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.keys = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2328,12 +2502,13 @@ export const LeaseTimeToLiveRequest: MessageFns<LeaseTimeToLiveRequest> = {
   fromPartial(object: DeepPartial<LeaseTimeToLiveRequest>): LeaseTimeToLiveRequest {
     const message = createBaseLeaseTimeToLiveRequest();
     message.ID = (object.ID !== undefined && object.ID !== null) ? BigInt(object.ID) : 0n;
+    message.keys = object.keys ?? false;
     return message;
   },
 };
 
 function createBaseLeaseTimeToLiveResponse(): LeaseTimeToLiveResponse {
-  return { header: undefined, ID: 0n, TTL: 0n };
+  return { header: undefined, ID: 0n, TTL: 0n, keys: [] };
 }
 
 export const LeaseTimeToLiveResponse: MessageFns<LeaseTimeToLiveResponse> = {
@@ -2352,6 +2527,9 @@ export const LeaseTimeToLiveResponse: MessageFns<LeaseTimeToLiveResponse> = {
         throw new globalThis.Error("value provided for field message.TTL of type int64 too large");
       }
       writer.uint32(24).int64(message.TTL);
+    }
+    for (const v of message.keys) {
+      writer.uint32(42).bytes(v!);
     }
     return writer;
   },
@@ -2393,6 +2571,14 @@ export const LeaseTimeToLiveResponse: MessageFns<LeaseTimeToLiveResponse> = {
             message.TTL = reader.int64() as bigint;
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.keys.push(Buffer.from(reader.bytes()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2415,6 +2601,177 @@ export const LeaseTimeToLiveResponse: MessageFns<LeaseTimeToLiveResponse> = {
       : undefined;
     message.ID = (object.ID !== undefined && object.ID !== null) ? BigInt(object.ID) : 0n;
     message.TTL = (object.TTL !== undefined && object.TTL !== null) ? BigInt(object.TTL) : 0n;
+    message.keys = object.keys?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseLeaseLeasesRequest(): LeaseLeasesRequest {
+  return {};
+}
+
+export const LeaseLeasesRequest: MessageFns<LeaseLeasesRequest> = {
+  encode(_: LeaseLeasesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LeaseLeasesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLeaseLeasesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<LeaseLeasesRequest>): LeaseLeasesRequest {
+    return LeaseLeasesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<LeaseLeasesRequest>): LeaseLeasesRequest {
+    const message = createBaseLeaseLeasesRequest();
+    return message;
+  },
+};
+
+function createBaseLeaseStatus(): LeaseStatus {
+  return { ID: 0n };
+}
+
+export const LeaseStatus: MessageFns<LeaseStatus> = {
+  encode(message: LeaseStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ID !== 0n) {
+      if (BigInt.asIntN(64, message.ID) !== message.ID) {
+        throw new globalThis.Error("value provided for field message.ID of type int64 too large");
+      }
+      writer.uint32(8).int64(message.ID);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LeaseStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLeaseStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ID = reader.int64() as bigint;
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<LeaseStatus>): LeaseStatus {
+    return LeaseStatus.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LeaseStatus>): LeaseStatus {
+    const message = createBaseLeaseStatus();
+    message.ID = (object.ID !== undefined && object.ID !== null) ? BigInt(object.ID) : 0n;
+    return message;
+  },
+};
+
+function createBaseLeaseLeasesResponse(): LeaseLeasesResponse {
+  return { header: undefined, leases: [] };
+}
+
+export const LeaseLeasesResponse: MessageFns<LeaseLeasesResponse> = {
+  encode(message: LeaseLeasesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.header !== undefined) {
+      ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.leases) {
+      LeaseStatus.encode(v!, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LeaseLeasesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLeaseLeasesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.header = ResponseHeader.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.leases.push(LeaseStatus.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<LeaseLeasesResponse>): LeaseLeasesResponse {
+    return LeaseLeasesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LeaseLeasesResponse>): LeaseLeasesResponse {
+    const message = createBaseLeaseLeasesResponse();
+    message.header = (object.header !== undefined && object.header !== null)
+      ? ResponseHeader.fromPartial(object.header)
+      : undefined;
+    message.leases = object.leases?.map((e) => LeaseStatus.fromPartial(e)) || [];
     return message;
   },
 };
@@ -3177,6 +3534,15 @@ export const LeaseService = {
       Buffer.from(LeaseTimeToLiveResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): LeaseTimeToLiveResponse => LeaseTimeToLiveResponse.decode(value),
   },
+  leaseLeases: {
+    path: "/etcdserverpb.Lease/LeaseLeases" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: LeaseLeasesRequest): Buffer => Buffer.from(LeaseLeasesRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): LeaseLeasesRequest => LeaseLeasesRequest.decode(value),
+    responseSerialize: (value: LeaseLeasesResponse): Buffer => Buffer.from(LeaseLeasesResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): LeaseLeasesResponse => LeaseLeasesResponse.decode(value),
+  },
 } as const;
 
 export interface LeaseServer extends UntypedServiceImplementation {
@@ -3184,6 +3550,7 @@ export interface LeaseServer extends UntypedServiceImplementation {
   leaseRevoke: handleUnaryCall<LeaseRevokeRequest, LeaseRevokeResponse>;
   leaseKeepAlive: handleBidiStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
   leaseTimeToLive: handleUnaryCall<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>;
+  leaseLeases: handleUnaryCall<LeaseLeasesRequest, LeaseLeasesResponse>;
 }
 
 export type ClusterService = typeof ClusterService;

@@ -10,7 +10,7 @@ import { type LogIndex, logIndex, type NodeId, nodeId } from '../../core/model/i
 import { DsysError } from '../../foundation/errors.ts';
 import { clearTimeout, monotonicMs, setTimeout } from '../../foundation/real-time.ts';
 import type { Call } from '../client/dispatch/call.ts';
-import type { EtcdAddress } from './address.ts';
+import type { EtcdAccess } from './address.ts';
 import {
   AuthenticateRequest,
   AuthService,
@@ -57,9 +57,11 @@ export interface EtcdCall extends Call {
   revisionBefore: LogIndex;
   /** The number of attempts that got no response. */
   unanswered: number;
+  /** True once a server has asked for a login. */
+  isChallenged?: boolean;
 }
 
-interface SendOptions {
+export interface SendOptions {
   /** An attempt without a response may have changed something. */
   readonly isWrite?: boolean;
   /** The server answers from its own state, even without a leader. */
@@ -95,7 +97,7 @@ export class Servers {
 
   /** `members` must not be empty. If `clusterId` is null, it is taken from the first response. */
   constructor(
-    { tls, login }: Pick<EtcdAddress, 'tls' | 'login'>,
+    { tls, login }: EtcdAccess,
     members: readonly EtcdMember[],
     clusterId: string | null = null,
   ) {
@@ -117,6 +119,10 @@ export class Servers {
   /** In hexadecimal, as etcdctl shows it. null: no server has answered yet. */
   get clusterId(): string | null {
     return this.#clusterId;
+  }
+
+  get isLoggedIn(): boolean {
+    return this.#login.token !== null;
   }
 
   async ask<Request, Response extends Signed>(
@@ -174,6 +180,7 @@ export class Servers {
         const isOneOf = (...kinds: RpcError['kind'][]) => kinds.includes(error.kind);
         if (isOver) throw isOneOf('unreachable', 'silent') ? (said ?? failure) : failure;
         if (isOneOf('refused', 'foreign')) said = failure;
+        call.isChallenged ||= isAboutToken(error) || isDenied(error);
         if (isOneOf('silent', 'lost')) call.unanswered += 1;
         const pauseMs = this.#pauseMs(call);
         call.tries += 1;
@@ -266,6 +273,7 @@ export class Servers {
       const waitMs = this.#timeoutFor(call);
       await greeting.join(() => this.#identify(server, waitMs), waitMs);
     }
+    if (this.#login.isOnDemand && !call.isChallenged) return this.#login.token;
     return this.#login.tokenFrom(connection, leftMsOf(call));
   }
 
@@ -322,6 +330,8 @@ export class Servers {
       case 'refused':
         if (isForVoters(error)) return this.#candidates(call).length > 1;
         if (isAboutToken(error)) return this.#login.hasUser || /auth store/.test(error.message);
+        // A client certificate may name a user without permissions.
+        if (isDenied(error)) return this.#login.isOnDemand && this.#login.token === null;
         return /^no leader/.test(error.message);
     }
   }
@@ -416,17 +426,21 @@ const loginMs = 5000;
  * changes the users.
  */
 class Login {
-  readonly #credentials: EtcdAddress['login'];
+  readonly #credentials: EtcdAccess['login'];
   readonly #logins = new WeakMap<RpcConnection, SharedWork<string>>();
   #token: string | null = null;
 
-  constructor(credentials: EtcdAddress['login']) {
+  constructor(credentials: EtcdAccess['login']) {
     this.#credentials = credentials;
   }
 
   /** null: not logged in, or the client has no user. */
   get token(): string | null {
     return this.#token;
+  }
+
+  get isOnDemand(): boolean {
+    return this.#credentials?.isOnDemand ?? false;
   }
 
   get hasUser(): boolean {
@@ -452,7 +466,7 @@ class Login {
 
   async #logIn(
     connection: RpcConnection,
-    credentials: NonNullable<EtcdAddress['login']>,
+    credentials: NonNullable<EtcdAccess['login']>,
   ): Promise<string> {
     const limits = { timeoutMs: loginMs, token: null, needsLeader: true };
     const request = AuthenticateRequest.create(credentials);

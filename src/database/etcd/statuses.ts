@@ -19,8 +19,10 @@ import {
 } from '../../core/model/ids.ts';
 import type { NodeQuery, ReplicaQuery } from '../../core/model/operation.ts';
 import type { GroupStatus, NodeStatus, ReplicaHash } from '../../core/model/status.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { DsysError, ignoreFailure } from '../../foundation/errors.ts';
 import type { Success } from '../client/dispatch/call.ts';
+import { listLeases } from './lease-list.ts';
+import { unlessExpired } from './leases.ts';
 import type { Locks } from './lock-keys.ts';
 import { namesOf, serversOf } from './members.ts';
 import {
@@ -35,8 +37,8 @@ import {
   StatusResponse,
 } from './rpc.ts';
 import { withoutPermission } from './rpc-failures.ts';
-import type { EtcdCall, Servers } from './servers.ts';
-import { lockRange, revisionIn, versionOf } from './values.ts';
+import type { EtcdCall, SendOptions, Servers } from './servers.ts';
+import { keyBytes, lockRange, revisionIn, versionOf } from './values.ts';
 
 const groups = [controlGroup, groupId(1)];
 const isLocal = { isLocal: true };
@@ -45,6 +47,8 @@ const isLocal = { isLocal: true };
 export interface EtcdStatus extends NodeStatus {
   /** True if this user lacks the permission to count the keys. */
   readonly hidesKeys?: boolean;
+  /** True if this client has logged in, so the cluster has users. */
+  readonly hasUsers?: boolean;
 }
 
 export interface EtcdHash extends ReplicaHash {
@@ -88,11 +92,14 @@ export class Statuses {
         return { kind, topology };
       }
       case 'control': {
-        const [{ group, members }, locks] = await Promise.all([
+        const [{ group, members }, own, others] = await Promise.all([
           this.#view(call),
           this.#locks.list(call).catch(withoutPermission([])),
+          listLeases(this.#servers, call).catch(withoutPermission(null)),
         ]);
-        return { kind, index: group.commitIndex, row: this.#controlRow(members), locks };
+        const locks = [...own, ...(others?.locks ?? [])];
+        const state = { kind, index: group.commitIndex, row: this.#controlRow(members), locks };
+        return { ...state, ...(others && { leases: others.leases }) };
       }
       case 'records':
         return { kind, records: { until: 0, text: '' } };
@@ -101,23 +108,24 @@ export class Statuses {
 
   /** A server shows what it has applied, but not its log. */
   async replica(call: EtcdCall, query: ReplicaQuery): Promise<Success> {
-    const range = RangeRequest.fromPartial({ key: Buffer.from(query.ofKey), serializable: true });
+    const range = RangeRequest.fromPartial({ key: keyBytes(query.ofKey), serializable: true });
     const [{ group, isPartial }, { response }] = await Promise.all([
       this.#view(call),
       this.#servers.ask(call, [KVService.range, range], isLocal),
     ]);
     if (isPartial) throw statusNeedsRoot();
-    const [found] = response.kvs;
+    const found = unlessExpired(response.kvs[0]);
     const row = found === undefined ? null : { value: found.value, version: versionOf(found) };
     return { kind: 'replica', view: viewOfRow(row, group, query) };
   }
 
   async #status(call: EtcdCall): Promise<EtcdStatus> {
-    const [{ node, group, isPartial, isFull }, counted] = await Promise.all([
-      this.#view(call),
-      this.#countKeys(call).catch(withoutPermission(null)),
-    ]);
+    const { node, group, isPartial, isFull } = await this.#view(call);
     if (isPartial) throw statusNeedsRoot();
+    // Counting may need a login, and a login needs a leader.
+    const counted = await (group.leader === null
+      ? this.#countKeys(call, { ...isLocal, isOptional: true }).catch(ignoreFailure)
+      : this.#countKeys(call, isLocal).catch(withoutPermission(null)));
     const keys = counted ?? 0;
     return {
       node,
@@ -127,6 +135,7 @@ export class Statuses {
       peers: [],
       keys,
       ...(counted === null && { hidesKeys: true }),
+      ...(this.#servers.isLoggedIn && { hasUsers: true }),
       leads: group.role === 'leader' ? 1 : 0,
       pendingOneWrites: 0,
       conflicts: 0,
@@ -176,10 +185,10 @@ export class Statuses {
   }
 
   /** Counts the keys, except those that represent locks. */
-  async #countKeys(call: EtcdCall): Promise<number> {
+  async #countKeys(call: EtcdCall, how: SendOptions): Promise<number> {
     const count = async (range: { readonly key: Buffer; readonly rangeEnd: Buffer }) => {
       const request = RangeRequest.fromPartial({ ...range, countOnly: true, serializable: true });
-      const { response } = await this.#servers.ask(call, [KVService.range, request], isLocal);
+      const { response } = await this.#servers.ask(call, [KVService.range, request], how);
       return Number(response.count);
     };
     const all = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };

@@ -1,43 +1,51 @@
 // One transaction of etcd: if all conditions hold, its reads and writes are executed at one moment. Single
-// writes are transactions too, because their conditions and fences are the same.
+// writes are transactions too, because their conditions and fences are the same. A value whose TTL is over
+// counts as missing, although etcd may still have it (leases.ts).
 
-import { randomInt } from 'node:crypto';
-import type { LogIndex, NodeId, Version } from '../../core/model/ids.ts';
+import { type LogIndex, logIndex, type NodeId, type Version } from '../../core/model/ids.ts';
 import { type AbortCause, because, type Fence } from '../../core/model/transaction.ts';
-import { ignoreFailure } from '../../foundation/errors.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { beginTtl, endTtls, unlessExpired } from './leases.ts';
 import {
+  Compare,
+  Compare_CompareResult,
   Compare_CompareTarget,
   type KeyValue,
   KVService,
-  LeaseGrantRequest,
-  LeaseRevokeRequest,
-  LeaseService,
+  type PutRequest,
   RangeRequest,
+  RangeRequest_SortTarget,
   type RequestOp,
   TxnRequest,
   type TxnResponse,
 } from './rpc.ts';
 import { hasReason, notExecutedWhenFull } from './rpc-failures.ts';
 import type { EtcdCall, Servers } from './servers.ts';
-import { bytesOf, lockKey, versionAt, versionOf } from './values.ts';
+import { bytesOf, keyBytes, lockKey, versionAt, versionOf } from './values.ts';
+
+/** The default of etcd's `--max-txn-ops`. */
+const comparesMax = 128;
 
 /**
  * A condition on the revision at which a key was created or last modified. Revision 0 means that it does
  * not exist.
  */
 interface Condition {
-  readonly key: string;
+  readonly key: Buffer;
   readonly target: 'createRevision' | 'modRevision';
   readonly revision: LogIndex;
   readonly cause: AbortCause;
+  /** What etcd is known to have at the key, which may have expired. null if that is not known. */
+  stored: { readonly found: KeyValue | undefined } | null;
 }
 
-interface Committed {
+export interface Committed {
   readonly why: null;
   readonly version: Version;
   readonly via: NodeId;
-  /** The keys that were read and exist. */
-  readonly values: ReadonlyMap<string, KeyValue>;
+  /** The results of `read`, in its order. */
+  readonly values: readonly (KeyValue | undefined)[];
+  /** The number of keys that `deleteRange` has deleted. */
   readonly deleted: number;
 }
 
@@ -51,10 +59,10 @@ export class EtcdTransaction {
   readonly #servers: Servers;
   readonly #call: EtcdCall;
   readonly #conditions: Condition[] = [];
-  readonly #requests: RequestOp['request'][] = [];
-  /** The leases of the written values that have a TTL. */
-  readonly #leases: bigint[] = [];
-  #isWrite = false;
+  readonly #reads: RangeRequest[] = [];
+  readonly #writes: Exclude<RequestOp['request'], { $case: 'requestRange' } | undefined>[] = [];
+  readonly #ttls = new Map<PutRequest, number>();
+  #isRange = false;
 
   constructor(servers: Servers, call: EtcdCall) {
     this.#servers = servers;
@@ -63,78 +71,137 @@ export class EtcdTransaction {
   }
 
   /** Requires the key to have this version. 0 means that it must not exist. */
-  expect(key: string, version: LogIndex): this {
+  expect(key: string, revision: LogIndex, stored: Condition['stored'] = null): this {
     const cause = because('changed', key);
-    this.#conditions.push({ key, target: 'modRevision', revision: version, cause });
+    this.#conditions.push({ key: keyBytes(key), target: 'modRevision', revision, cause, stored });
     return this;
   }
 
+  /** Requires the key to be as a read has just found it. */
+  expectUnchanged(key: string, found: KeyValue | undefined): this {
+    return this.expect(key, logIndex(Number(found?.modRevision ?? 0n)), { found });
+  }
+
   /** Requires the lock to be held with this token. */
-  fence({ name, token }: Fence): this {
-    const cause = because('fenced', name);
-    this.#conditions.push({ key: lockKey(name), target: 'createRevision', revision: token, cause });
+  fence({ name, token: revision }: Fence): this {
+    const [key, cause] = [bytesOf(lockKey(name)), because('fenced', name)];
+    this.#conditions.push({ key, target: 'createRevision', revision, cause, stored: null });
     return this;
   }
 
   read(key: string): this {
-    return this.#add({ $case: 'requestRange', value: rangeOf(key) });
+    this.#reads.push(RangeRequest.fromPartial({ key: keyBytes(key) }));
+    return this;
   }
 
-  /** `lease` 0: the value does not expire. */
-  put(key: string, value: Uint8Array, lease = 0n): this {
-    this.#isWrite = true;
-    return this.#add({
-      $case: 'requestPut',
-      value: { key: bytesOf(key), value: Buffer.from(value), lease },
-    });
+  /** Without a lease and a TTL, the value does not expire. */
+  put(
+    key: string,
+    value: Uint8Array,
+    {
+      lease = 0,
+      ttlMs,
+    }: { readonly lease?: bigint | number | undefined; readonly ttlMs?: number | undefined } = {},
+  ): this {
+    const put = {
+      key: keyBytes(key),
+      value: Buffer.from(value),
+      lease: BigInt(lease),
+      prevKv: true,
+    };
+    if (ttlMs) this.#ttls.set(put, ttlMs);
+    this.#writes.push({ $case: 'requestPut', value: put });
+    return this;
   }
 
-  async putFor(ttlMs: number, key: string, value: Uint8Array): Promise<void> {
-    const lease = await beginLease(this.#servers, this.#call, ttlMs);
-    this.#leases.push(BigInt(lease));
-    this.put(key, value, BigInt(lease));
+  delete(key: string): this {
+    const value = { key: keyBytes(key), rangeEnd: Buffer.alloc(0), prevKv: true };
+    this.#writes.push({ $case: 'requestDeleteRange', value });
+    return this;
   }
 
-  /** With `before`, it also deletes the following keys below that one. */
-  delete(key: string, before = ''): this {
-    this.#isWrite = true;
-    const value = { key: bytesOf(key), rangeEnd: bytesOf(before) };
-    return this.#add({ $case: 'requestDeleteRange', value });
+  /** It must be the only step. The values of a range could be too large for a response. */
+  deleteRange(key: Buffer, rangeEnd: Buffer): this {
+    this.#isRange = true;
+    this.#reads.push(withoutValues(key, rangeEnd));
+    this.#writes.push({ $case: 'requestDeleteRange', value: { key, rangeEnd, prevKv: false } });
+    return this;
   }
 
   /** `isRepeatable`: a second execution does no harm. */
   async commit({ isRepeatable = false } = {}): Promise<Committed | Aborted> {
-    const request = TxnRequest.fromPartial({
-      compare: this.#conditions.map(({ key, target, revision }) => ({
-        key: bytesOf(key),
-        target: Compare_CompareTarget[target === 'modRevision' ? 'MOD' : 'CREATE'],
-        targetUnion: { $case: target, value: BigInt(revision) },
-      })),
-      success: this.#requests.map((each) => ({ request: each })),
-      // On failure, read the keys of the conditions to find out which one does not hold.
-      failure: this.#conditions.map(({ key }) => ({
-        request: { $case: 'requestRange', value: { ...rangeOf(key), keysOnly: true } },
-      })),
-    });
-    const how = { isWrite: this.#isWrite && !isRepeatable };
-    const { response, via } = await this.#servers
-      .ask(this.#call, [KVService.txn, request], how)
-      .catch((error: unknown) => this.#explain(error));
-    const found = valuesIn(response);
-    if (!response.succeeded) {
-      // A failure to revoke the lease does no harm, because it expires by itself.
-      for (const lease of this.#leases)
-        await endLease(this.#servers, this.#call, lease).catch(ignoreFailure);
-      return this.#abortedBy(found);
+    const isWrite = this.#writes.length > 0 && !isRepeatable;
+    let unused = () => [...this.#ttls.keys()].map(({ lease }) => lease);
+    try {
+      await this.#beginTtls();
+      const done = await this.#decide(isWrite);
+      if ('why' in done) return done;
+      // Later steps can fail or be aborted. Their error must not claim that nothing was changed.
+      if (isWrite) this.#call.unresolved += 1;
+      const { response, via } = done;
+      const read = readIn(response);
+      const ranged = this.#isRange ? read.flat() : [];
+      const kept = new Set(this.#writes.map(({ value }) => 'lease' in value && value.lease));
+      const replaced = [...ranged, ...replacedIn(response)].map(({ lease }) => lease);
+      unused = () => replaced.filter((lease) => !kept.has(lease));
+      return {
+        why: null,
+        version: versionAt(response.header?.revision ?? 0n),
+        via,
+        values: read.map(([found]) => unlessExpired(found)),
+        deleted: ranged.filter(unlessExpired).length,
+      };
+    } catch (error) {
+      if (!(error instanceof DsysError) || error.outcome === 'unknown') unused = () => [];
+      throw error;
+    } finally {
+      await endTtls(this.#servers, this.#call, unused());
     }
-    const { revision = 0n } = response.header ?? {};
-    return {
-      why: null,
-      version: versionAt(revision),
-      via,
-      values: found,
-      deleted: countDeleted(response),
-    };
+  }
+
+  /** Waits for all leases also after a failure, so that they can be revoked. */
+  async #beginTtls(): Promise<void> {
+    const begun = [...this.#ttls].map(async ([put, ttlMs]) => {
+      put.lease = await beginTtl(this.#servers, this.#call, ttlMs);
+    });
+    await Promise.allSettled(begun);
+    await Promise.all(begun);
+  }
+
+  /** etcd knows no deadlines. If its comparisons fail although the conditions hold, they are corrected. */
+  async #decide(isWrite: boolean): Promise<{ response: TxnResponse; via: NodeId } | Aborted> {
+    for (;;) {
+      const done = await this.#send(isWrite);
+      if (done.response.succeeded) return done;
+      const read = readIn(done.response);
+      for (const [at, condition] of this.#conditions.entries()) {
+        const { target, revision, cause } = condition;
+        const found = read[at]?.[0];
+        const live = unlessExpired(found);
+        if (Number(live?.[target] ?? 0n) !== revision)
+          return { why: cause, version: live ? versionOf(live) : null };
+        condition.stored = { found };
+      }
+    }
+  }
+
+  async #send(isWrite: boolean): Promise<{ response: TxnResponse; via: NodeId }> {
+    const asRead = (value: RangeRequest) =>
+      ({ request: { $case: 'requestRange', value } }) as const;
+    const request = TxnRequest.fromPartial({
+      compare: comparesOf(this.#conditions),
+      success: [...this.#reads.map(asRead), ...this.#writes.map((each) => ({ request: each }))],
+      failure: this.#conditions.map(({ key }) => asRead(withoutValues(key))),
+    });
+    try {
+      return await this.#servers.ask(this.#call, [KVService.txn, request], { isWrite });
+    } catch (error) {
+      const asksForValues = this.#writes.some(({ value }) => value.prevKv);
+      if (!asksForValues || !hasReason(error, /^permission denied/)) return this.#explain(error);
+      // A user may be allowed to write keys, but not to read them.
+      for (const { value } of this.#writes) value.prevKv = false;
+      return this.#send(isWrite);
+    }
   }
 
   /**
@@ -142,7 +209,7 @@ export class EtcdTransaction {
    * that fills it. This reads one of the written keys to tell the two cases apart.
    */
   async #explain(error: unknown): Promise<never> {
-    const written = this.#requests.find((each) => each?.$case === 'requestPut')?.value.key;
+    const written = this.#writes.find((each) => each.$case === 'requestPut')?.value.key;
     if (written === undefined || !hasReason(error, /^database space exceeded/)) throw error;
     const request = RangeRequest.fromPartial({ key: written });
     const { response } = await this.#servers
@@ -157,61 +224,41 @@ export class EtcdTransaction {
     this.#call.unresolved -= 1;
     throw notExecutedWhenFull(this.#call);
   }
-
-  #add(request: RequestOp['request']): this {
-    this.#requests.push(request);
-    return this;
-  }
-
-  #abortedBy(found: ReadonlyMap<string, KeyValue>): Aborted {
-    const broken = this.#conditions.find(
-      ({ key, target, revision }) => Number(found.get(key)?.[target] ?? 0n) !== revision,
-    );
-    const now = found.get(broken?.key ?? '');
-    return { why: broken?.cause ?? because('changed'), version: now ? versionOf(now) : null };
-  }
-}
-
-function rangeOf(key: string): RangeRequest {
-  return RangeRequest.fromPartial({ key: bytesOf(key) });
-}
-
-function countDeleted({ responses }: TxnResponse): number {
-  let count = 0;
-  for (const { response } of responses)
-    if (response?.$case === 'responseDeleteRange') count += Number(response.value.deleted);
-  return count;
-}
-
-function valuesIn({ responses }: TxnResponse): ReadonlyMap<string, KeyValue> {
-  const found = responses.flatMap(({ response }) =>
-    response?.$case === 'responseRange' ? response.value.kvs : [],
-  );
-  return new Map(found.map((each) => [each.key.toString(), each]));
 }
 
 /**
- * Creates a lease, with its TTL rounded up to seconds. The id is chosen here, because etcd's own ids may
- * not fit into a JavaScript number.
+ * A value with the expected version may have expired. So the comparisons fail if it has a lease that was not
+ * seen yet, or always if there is no room to compare that.
  */
-export async function beginLease(servers: Servers, call: EtcdCall, ttlMs: number): Promise<number> {
-  const id = randomInt(1, 2 ** 48 - 1);
-  const request = LeaseGrantRequest.create({
-    ID: BigInt(id),
-    TTL: BigInt(Math.ceil(ttlMs / 1000)),
+function comparesOf(conditions: readonly Condition[]): Compare[] {
+  const { MOD, CREATE, LEASE } = Compare_CompareTarget;
+  const compares = conditions.flatMap(({ key, target, revision, stored }) => {
+    const value = stored === null ? BigInt(revision) : (stored.found?.[target] ?? 0n);
+    const isVersion = target === 'modRevision';
+    const same = { key, target: isVersion ? MOD : CREATE, targetUnion: { $case: target, value } };
+    if (!isVersion || revision === 0 || stored !== null) return [same];
+    return [same, { key, target: LEASE, targetUnion: { $case: 'lease', value: 0n } } as const];
   });
-  await servers.ask(call, [LeaseService.leaseGrant, request]).catch((error: unknown) => {
-    // If the lease exists, an earlier attempt created it and its response was lost.
-    if (!hasReason(error, /lease already exists/)) throw error;
-  });
-  return id;
+  const isSent = compares.length <= comparesMax || conditions.length > comparesMax;
+  const never = { key: conditions[0]?.key ?? Buffer.of(0), result: Compare_CompareResult.LESS };
+  return (isSent ? compares : [never]).map((each) => Compare.fromPartial(each));
 }
 
-export async function endLease(servers: Servers, call: EtcdCall, lease: bigint): Promise<void> {
-  const request = LeaseRevokeRequest.create({ ID: lease });
-  const { tries } = call;
-  await servers.ask(call, [LeaseService.leaseRevoke, request]).catch((error: unknown) => {
-    const isRepeated = call.tries > tries;
-    if (!isRepeated || !hasReason(error, /lease not found/)) throw error;
+/** etcd 3.7 leaves out the leases too, unless it must sort by value. */
+function withoutValues(key: Buffer, rangeEnd: Buffer = Buffer.alloc(0)): RangeRequest {
+  const sortTarget = RangeRequest_SortTarget.VALUE;
+  return RangeRequest.fromPartial({ key, rangeEnd, keysOnly: true, sortTarget });
+}
+
+function readIn({ responses }: TxnResponse): KeyValue[][] {
+  return responses.flatMap(({ response }) =>
+    response?.$case === 'responseRange' ? [response.value.kvs] : [],
+  );
+}
+
+function replacedIn({ responses }: TxnResponse): KeyValue[] {
+  return responses.flatMap(({ response }) => {
+    if (response?.$case === 'responsePut') return response.value.prevKv ?? [];
+    return response?.$case === 'responseDeleteRange' ? response.value.prevKvs : [];
   });
 }

@@ -1,5 +1,6 @@
 // How keys, versions and locks of dsys are stored in etcd.
 
+import { isUtf8 } from 'node:buffer';
 import {
   type LogIndex,
   logIndex,
@@ -10,8 +11,6 @@ import {
 } from '../../core/model/ids.ts';
 import { contains, type Interval, intervalOf } from '../../core/model/key-intervals.ts';
 import type { KeyRange } from '../../core/model/key-range.ts';
-import { DsysError } from '../../foundation/errors.ts';
-import { textOf } from '../client/dispatch/requests.ts';
 import type { KeyValue, ResponseHeader } from './rpc.ts';
 
 /** Keys with this prefix are locks. Scans skip them. */
@@ -21,20 +20,24 @@ export const bytesOf = (text: string): Buffer => Buffer.from(text);
 export const lockKey = (name: string): string => lockPrefix + name;
 export const lockRange = { key: bytesOf(lockPrefix), rangeEnd: endOfPrefix(lockPrefix) };
 
-/** null: another program has written a key that is not text. */
-export function lockNameIn(key: Buffer): string | null {
-  return textOf(key)?.slice(lockPrefix.length) ?? null;
+/** The mark in the name of a key that is not UTF-8: the bytes `id`, 255 are called `id�0xff`. */
+export const bytesMark = '\ufffd0x';
+
+export function keyText(key: Buffer): string {
+  const text = key.toString();
+  if (isUtf8(key)) return text;
+  const start = text.slice(0, text.indexOf('\ufffd'));
+  return start + bytesMark + key.toString('hex', Buffer.byteLength(start));
 }
 
-/** Decodes a key. Throws if it is not text, because dsys supports only text keys. */
-export function keyText(key: Buffer): string {
-  const text = textOf(key);
-  if (text !== null) return text;
-  throw new DsysError({
-    code: 'unsupported',
-    message: `the etcd cluster has a key that is not text: ${key.toString('hex')} (hexadecimal)`,
-    hint: 'use a prefix that this key does not have',
-  });
+/** The inverse of `keyText`. A null character after a name gives the next key, as it does after text. */
+export function keyBytes(key: string): Buffer {
+  const [, start = '', hex, next = ''] =
+    /^([^\ufffd]*)\ufffd0x((?:[0-9a-f]{2})+)(\0?)$/.exec(key) ?? [];
+  const bytes = hex && Buffer.concat([bytesOf(start), Buffer.from(hex, 'hex'), bytesOf(next)]);
+  return bytes && keyText(bytes.subarray(0, bytes.length - next.length)) + next === key
+    ? bytes
+    : bytesOf(key);
 }
 
 export function isReserved(key: Buffer | string): boolean {
@@ -56,7 +59,7 @@ export function endOfPrefix(prefix: string): Buffer {
  */
 export function rangeOf({ from, before }: Interval): { key: Buffer; rangeEnd: Buffer } {
   if (before === '\0') return { key: Buffer.of(1), rangeEnd: Buffer.of(1) };
-  return { key: bytesOf(from || '\0'), rangeEnd: bytesOf(before ?? '\0') };
+  return { key: keyBytes(from || '\0'), rangeEnd: keyBytes(before ?? '\0') };
 }
 
 /** The first part of a range that cannot contain locks, and the key at which the rest begins, if any. */

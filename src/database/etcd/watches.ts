@@ -18,7 +18,15 @@ import {
 import type { Stream } from './rpc-connection.ts';
 import { hasReason, refusal } from './rpc-failures.ts';
 import type { EtcdCall, Servers } from './servers.ts';
-import { bytesOf, endOfPrefix, isReserved, keyText, revisionIn, versionOf } from './values.ts';
+import {
+  bytesOf,
+  endOfPrefix,
+  isReserved,
+  keyBytes,
+  keyText,
+  revisionIn,
+  versionOf,
+} from './values.ts';
 
 /** A stream is closed when nobody has read from it for this long. */
 const idleMsMax = 30_000;
@@ -203,7 +211,7 @@ class Feed {
       this.isRefused = /permission|auth|user name/.test(cancelReason);
       this.#fail(refusal(call, 'unavailable', { message: cancelReason }));
     }
-    for (const event of events) this.#add(event);
+    if (this.failure === null) for (const event of events) this.#incomplete.push(changeOf(event));
     // The changes of one revision may come in several answers.
     if (response.fragment && this.failure === null) return;
     for (const change of this.#incomplete) {
@@ -217,18 +225,6 @@ class Feed {
     const isProgress = events.length === 0 && !created && !canceled;
     if (isProgress && this.#changes.length === 0) this.position = revisionIn(header);
     if (this.#changes.length > 0) this.#wake();
-  }
-
-  /** A key that is not text ends the watch, after everything that was changed before it. */
-  #add(event: Event): void {
-    if (this.failure !== null) return;
-    try {
-      this.#incomplete.push(changeOf(event));
-    } catch (error) {
-      const revision = Number(event.kv?.modRevision);
-      this.#incomplete = this.#incomplete.filter(({ version }) => version.index < revision);
-      this.#fail(error);
-    }
   }
 
   #fail(error: unknown): void {
@@ -249,7 +245,7 @@ function hasOrderedProgress(version: string): boolean {
 }
 
 function keysIn({ what, text }: Range): { readonly key: Buffer; readonly rangeEnd: Buffer } {
-  if (what === 'key') return { key: bytesOf(text), rangeEnd: Buffer.alloc(0) };
+  if (what === 'key') return { key: keyBytes(text), rangeEnd: Buffer.alloc(0) };
   return { key: text === '' ? Buffer.of(0) : bytesOf(text), rangeEnd: endOfPrefix(text) };
 }
 

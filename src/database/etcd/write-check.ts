@@ -9,11 +9,11 @@ import { logIndex } from '../../core/model/ids.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import type { ClusterFile, EtcdFacts } from '../../foundation/wire/cluster-file.ts';
 import { newCall } from '../client/dispatch/call.ts';
-import { parseEtcdUrl } from './address.ts';
+import { accessTo } from './address.ts';
 import { KVService, TxnRequest } from './rpc.ts';
 import { withoutPermission } from './rpc-failures.ts';
 import { Servers } from './servers.ts';
-import { bytesOf } from './values.ts';
+import { keyBytes } from './values.ts';
 
 /** A generous timeout, because the servers may be busy for a while. */
 const timeoutMs = 30_000;
@@ -21,15 +21,16 @@ const timeoutMs = 30_000;
 export class WriteCheck {
   readonly #servers: Servers;
 
-  constructor({ url, id, others }: EtcdFacts, { members }: Pick<ClusterFile, 'members'>) {
+  constructor(facts: EtcdFacts, { members }: Pick<ClusterFile, 'members'>) {
+    const { id, others } = facts;
     const servers = members.map(({ node, addresses }) => {
       return { node, server: addresses.client.replace('tcp://', ''), others: others?.[node] ?? [] };
     });
-    this.#servers = new Servers(parseEtcdUrl(url), servers, id);
+    this.#servers = new Servers(accessTo(facts), servers, id);
   }
 
   async checkPermission(keys: readonly string[]): Promise<void> {
-    await this.#ask(keys.map(bytesOf));
+    await this.#ask(keys.map(keyBytes));
   }
 
   /** etcd checks the size first. A lack of permission then only concerns the key that is made up here. */

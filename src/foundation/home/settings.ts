@@ -18,6 +18,7 @@ import {
 import { decodeText } from '../input/text-file.ts';
 import { packageRoot } from '../package.ts';
 import { parseDuration } from '../units.ts';
+import { parseEtcdTable } from './etcd-settings.ts';
 import { checkLabelLists, parseLabelValue } from './labels.ts';
 import { isExtension, parseYaml } from './yaml.ts';
 
@@ -106,6 +107,13 @@ const parsers = {
   labels: (text: string) => checkLabelLists(JSON.parse(text)),
   deadNodeTimeout: parseDuration,
   conflicts: parseConflicts,
+  etcd: (text: string) => parseEtcdTable(JSON.parse(text)),
+};
+
+/** An example for each setting that is a table. */
+const tables: Readonly<Record<string, string>> = {
+  labels: 'role: worker',
+  etcd: 'max-txn-ops: 256',
 };
 
 export const settingNames = Object.keys(parsers);
@@ -175,9 +183,13 @@ export function parseSetting(file: string, name: string, found: unknown): unknow
         : `did you mean ${similar}?`;
     throw invalidFile(file, `unknown setting ${JSON.stringify(name)}`, hint);
   }
-  const isTable = ['conflicts', 'labels'].includes(name) && typeof found === 'object';
-  if (name === 'labels' && (!isTable || found === null || Array.isArray(found)))
-    throw invalidFile(file, 'labels must be names with values', 'use `labels: { role: worker }`');
+  const isTable = (name === 'conflicts' || name in tables) && typeof found === 'object';
+  if (name in tables && (!isTable || found === null || Array.isArray(found)))
+    throw invalidFile(
+      file,
+      `${name} must be names with values`,
+      `use \`${name}: { ${tables[name]} }\``,
+    );
   if (name === 'zones' && Array.isArray(found) && found.every((zone) => typeof zone !== 'object'))
     return parseSetting(file, name, found.join());
   if (!['string', 'number', 'boolean'].includes(typeof found) && !isTable)

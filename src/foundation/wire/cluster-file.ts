@@ -84,6 +84,13 @@ export interface EtcdFacts {
   readonly id?: string;
   /** More addresses of the members, `HOST:PORT`. */
   readonly others?: Readonly<Record<string, readonly string[]>>;
+  /** The flags that the user has given to servers that dsys starts. */
+  readonly settings?: Readonly<Record<string, string>>;
+}
+
+/** True if dsys has started etcd with TLS for its clients. */
+export function hasTls(etcd: EtcdFacts | undefined): boolean {
+  return etcd?.settings?.['cert-file'] !== undefined;
 }
 
 export type InitialConfiguration = Omit<Bootstrap, 'clusterId'>;
@@ -238,11 +245,15 @@ function readDetails(field: JsonField): MemberDetails {
 function readEtcd(field: JsonField): EtcdFacts {
   const id = field.at('id').ifPresent((each) => each.text('a hexadecimal number', isHexadecimal));
   const others = field.at('others').ifPresent(readOthers);
+  const settings = field
+    .at('settings')
+    .ifPresent((all) => all.record((each) => each.text('text', isAny)));
   return {
     url: field.at('url').text('etcd://HOST:PORT', isEtcdUrl),
     isAttached: field.at('isAttached').value === true,
     ...(id === null ? {} : { id }),
     ...(others === null ? {} : { others }),
+    ...(settings === null ? {} : { settings }),
   };
 }
 

@@ -31,7 +31,7 @@ export interface Deployment {
   readonly tls: boolean;
 }
 
-const image = 'quay.io/coreos/etcd:v3.7.4';
+const image = 'quay.io/coreos/etcd:v3.7.5';
 /**
  * Where etcd keeps its data. The directory of a distribution's etcd package is avoided, because it may
  * already contain data.

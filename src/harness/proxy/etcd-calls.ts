@@ -27,7 +27,7 @@ const operations: Readonly<Record<string, string>> = {
 /** The length of the gRPC message prefix, which holds a compression flag and the message length. */
 const prefixBytes = 5;
 /** The largest message. etcd accepts much less, and the client library reads no more. */
-const messageBytesMax = 64 << 20;
+const messageBytesMax = 200 << 20;
 
 type Loses = (what: 'request' | 'answer', accesses: readonly Access[]) => boolean;
 

@@ -14,6 +14,8 @@ export interface StartOptions {
   readonly nodes?: number;
   /** `etcd`: the nodes are etcd servers (docs/guide/etcd.md). Default: dsys. */
   readonly engine?: EngineName;
+  /** With `engine: 'etcd'`: flags for the servers, such as `{ 'quota-backend-bytes': 5_000_000 }`. */
+  readonly etcd?: Readonly<Record<string, string | number | boolean>>;
   /**
    * The command that starts your own server as each node, with placeholders such as `{port}`
    * (docs/guide/your-own-servers.md). With `recipe` or `config`, it starts your application as `app1`.

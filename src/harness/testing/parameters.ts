@@ -45,6 +45,7 @@ const otherSettings = {
 const startOptions = optionsOf<StartOptions>({
   nodes: aNumber,
   engine: oneOf(engineNames),
+  etcd: anObject,
   command: anything,
   ready: aString,
   recipe: (value, ...place) => {

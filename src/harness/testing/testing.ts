@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { reapOnExit, startTemporaryCluster } from '../../cluster/lifecycle/temporary-cluster.ts';
 import { forCaller } from '../../database/client/validation/caller-errors.ts';
 import { DsysError, exitCodes } from '../../foundation/errors.ts';
+import { parseEtcdTable } from '../../foundation/home/etcd-settings.ts';
 import {
   artifactsDirectory,
   errorWithArtifacts,
@@ -71,6 +72,7 @@ export async function startCluster(options: StartOptions = {}): Promise<TestClus
     upstream,
     settings: given,
     powerCuts,
+    etcd,
     ...wanted
   } = others;
   const settings = Object.fromEntries(
@@ -88,14 +90,18 @@ export async function startCluster(options: StartOptions = {}): Promise<TestClus
   const reaper = reapOnExit({ root: home });
   try {
     await forCaller(
-      startTemporaryCluster(name, wanted, {
-        home,
-        bug,
-        servers,
-        managerOf,
-        servesRedis: redis,
-        limit: { timeoutMs },
-      }),
+      startTemporaryCluster(
+        name,
+        { ...wanted, ...(etcd && { etcd: parseEtcdTable(etcd) }) },
+        {
+          home,
+          bug,
+          servers,
+          managerOf,
+          servesRedis: redis,
+          limit: { timeoutMs },
+        },
+      ),
     );
     return new LiveTestCluster({ home, name, reaper, artifacts });
   } catch (cause) {

@@ -10,16 +10,16 @@ import type {
   Matrix,
   NodeReport,
 } from '../../cluster/status/report.ts';
-import type { LockInfo } from '../../database/client/api.ts';
 import { formatLabels } from '../../foundation/home/labels.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { count } from '../../foundation/phrases.ts';
-import { exactDuration, formatAge, formatDuration } from '../../foundation/units.ts';
+import { exactDuration, formatAge } from '../../foundation/units.ts';
 import { terminalWidth, visibleLength, wrapWords } from '../../foundation/wrapping.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { type Column, columns, wrapCell } from './columns.ts';
 import { cellOf, controlLines } from './control-view.ts';
 import { warningText } from './error-text.ts';
+import { coordinationLines } from './lock-view.ts';
 import { bar, healthText, oneLine, type Paint, type Palette, printable } from './text.ts';
 
 type Row = NodeReport & {
@@ -480,43 +480,4 @@ export function faultLine({ id, summary, expires, lost }: FaultReport): string {
 
 export function endedFaultLine(fault: FaultReport): string {
   return `ended ${faultLine({ ...fault, expires: null })}`;
-}
-
-/** Text output of `dsys locks`. */
-export async function lockLines(locks: readonly LockInfo[]): Promise<string[]> {
-  if (locks.length === 0) return ['no locks'];
-  return columns(locks, [
-    { title: 'LOCK', cell: ({ name }) => printable(name) },
-    { title: 'HOLDER', cell: holderText },
-    { title: 'TOKEN', align: 'right', cell: ({ token }) => String(token ?? '-') },
-    { title: 'AGE', align: 'right', cell: ({ ageMs }) => formatAge(ageMs) },
-    { title: 'WAITING', align: 'right', cell: ({ waiting }) => String(waiting) },
-    {
-      title: 'FREE UNLESS RENEWED',
-      cell: ({ freeInMs: ms }) => (ms === null ? '-' : `in ${formatAge(ms)}`),
-    },
-  ]);
-}
-
-/** For example `LOCKS  backup held by dsys/7f… for 2m10s, 1 waiting`. Nothing if there are none. */
-function coordinationLines({ locks, transactions }: ClusterReport): string[] {
-  const oldest = Math.max(0, ...transactions.map(({ ageMs }) => ageMs));
-  const open = `${count(transactions.length, 'transaction')}, the oldest for ${formatDuration(oldest)}`;
-  return [
-    ...(transactions.length === 0 ? [] : [`OPEN   ${open}`]),
-    ...locks.map((lock, at) => `${at === 0 ? 'LOCKS ' : '      '} ${lockText(lock)}`),
-  ];
-}
-
-function lockText(lock: LockInfo): string {
-  const { name, holder, ageMs, waiting } = lock;
-  const queue = waiting === 0 ? '' : `, ${waiting} waiting`;
-  if (holder === null) return `${printable(name)} is free again in a moment${queue}`;
-  return `${printable(name)} held by ${holderText(lock)} for ${formatAge(ageMs)}${queue}`;
-}
-
-/** Describes the holder by its candidate value if it has one, which says more than its client id. */
-function holderText({ holder }: LockInfo): string {
-  if (holder === null) return '-';
-  return holder.value === '' ? holder.client : oneLine(holder.value);
 }

@@ -15,6 +15,7 @@ import {
   HashKVResponse,
   KVService,
   LeaseGrantResponse,
+  LeaseLeasesResponse,
   LeaseRevokeResponse,
   LeaseService,
   LeaseTimeToLiveResponse,
@@ -85,6 +86,7 @@ export class FakeEtcd {
       leaseGrant: this.#response('grant', () => LeaseGrantResponse.create()),
       leaseRevoke: this.#response('revoke', () => LeaseRevokeResponse.create()),
       leaseTimeToLive: this.#response('ttl', () => LeaseTimeToLiveResponse.create()),
+      leaseLeases: this.#response('leases', () => LeaseLeasesResponse.create()),
       leaseKeepAlive: () => undefined,
     });
     this.#server.addService(ClusterService, {

@@ -1,38 +1,110 @@
-// Keys of etcd are bytes, those of dsys are text. What cannot be shown unchanged is refused.
+// The operations on keys, with a fake etcd server.
 
+import * as fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
+import { deadlineOf } from '../../../src/database/etcd/leases.ts';
 import { RangeResponse } from '../../../src/database/etcd/rpc.ts';
 import { RpcConnection } from '../../../src/database/etcd/rpc-connection.ts';
+import { keyBytes, keyText } from '../../../src/database/etcd/values.ts';
 import { endAll, startFakes } from './fake-cluster.ts';
 
 afterEach(endAll);
 
 const binary = Buffer.from('bin\xff\xfe', 'latin1');
 
-test('a scan ends with an error at a key that is not text', async () => {
-  const { db, first } = await startFakes(1);
-  const pages = [[Buffer.from('a'), Buffer.from('b'), binary, Buffer.from('c')], [binary]];
-  const found: string[] = [];
-  const scan = async () => {
-    for await (const { key } of db.scan()) {
-      found.push(key);
-      const kvs = pages.at(-1)?.map((each) => ({ key: each })) ?? [];
-      first.range = RangeResponse.fromPartial({ kvs });
-    }
-  };
-  first.range = RangeResponse.fromPartial({ kvs: pages[0]?.map((key) => ({ key })) ?? [] });
-  await expect(scan()).rejects.toMatchObject({
-    code: 'unsupported',
-    message: expect.stringContaining('62696efffe'),
+test('the name of a key gives its bytes back, and begins with its text', async () => {
+  const piece = fc.oneof(
+    fc
+      .constantFrom('a', 'é', '😀', '\0', '\ufeff', '\ufffd', '\ufffd0x', '61')
+      .map((text) => Buffer.from(text)),
+    fc.constantFrom(0x80, 0xc3, 0xed, 0xf0, 0xff).map((byte) => Buffer.of(byte)),
+  );
+  const property = fc.property(fc.array(piece, { maxLength: 6 }), (pieces) => {
+    const key = Buffer.concat([Buffer.from('é/'), ...pieces]);
+    expect(keyText(key)).toMatch(/^é\//);
+    expect(keyBytes(keyText(key))).toEqual(key);
+    expect(keyBytes(`${keyText(key)}\0`)).toEqual(Buffer.concat([key, Buffer.of(0)]));
   });
-  expect(found).toEqual(['a', 'b']);
+  await fc.assert(property, { numRuns: 2000, seed: 1 });
+  expect(keyText(binary)).toBe('bin\ufffd0xfffe');
 });
 
-test('locks of other programs whose names are not text do not hide the cluster', async () => {
+test('a name with bytes is no prefix, because its range would have other keys', async () => {
+  const { db } = await startFakes(1);
+  await expect(db.deleteRange({ prefix: 'a\ufffd0x80' })).rejects.toMatchObject({
+    code: 'invalid-argument',
+  });
+});
+
+test('no id that etcd or an earlier dsys has chosen is taken for a deadline', () => {
+  const now = BigInt(Date.now());
+  const ofEtcd = (member: bigint) => (member << 48n) | ((now & 0xff_ffff_ffffn) << 8n) | 1n;
+  const ids = [
+    ...Array.from({ length: 2 ** 15 }, (_, member) => ofEtcd(BigInt(member))),
+    now,
+    now | (4n << 44n),
+  ];
+  expect(ids.filter((id) => deadlineOf(id) !== null)).toEqual([]);
+  expect(deadlineOf(0x6407_4000_0000_0000n | now)).toBe(Number(now));
+  expect(deadlineOf(0x6407_4000_0000_0001n)).toBeNull();
+});
+
+test('increments that share a write get its outcome, and one that ends before it has no effect', async () => {
   const { db, first } = await startFakes(1);
-  const key = Buffer.concat([Buffer.from('_dsys/locks/'), binary]);
-  first.range = RangeResponse.fromPartial({ kvs: [{ key }] });
-  expect((await db.control({ timeoutMs: 200_000 })).locks).toEqual([]);
+  const patient = { timeoutMs: 200_000 };
+  const release = first.hold('range');
+  const abort = new AbortController();
+  const calls = [db.incr('n', 1, patient), db.incr('n', 10, { ...patient, signal: abort.signal })];
+  calls.push(
+    db.incr('n', 100, patient),
+    db.incr('n', Number.MAX_SAFE_INTEGER, patient),
+    db.incr('n', 1000, patient),
+  );
+  const results = Promise.all(
+    calls.map((call) =>
+      call.then(
+        ({ value }) => value,
+        ({ code }) => code,
+      ),
+    ),
+  );
+  await vi.waitFor(() => expect(first.received).toContain('range'), { timeout: 200_000 });
+  abort.abort();
+  release();
+  // The fake server never has the key.
+  expect(await results).toEqual([1, 'interrupted', 100, 'not-a-number', 1100]);
+  expect(first.received.filter((name) => name === 'txn')).toHaveLength(2);
+  first.on('txn', 'ok', 'request timed out');
+  const later = await Promise.allSettled([1, 2, 3].map(() => db.incr('n', 1, patient)));
+  expect(later.map((each) => 'reason' in each && each.reason.outcome)).toEqual([
+    false,
+    'unknown',
+    'unknown',
+  ]);
+});
+
+test('an increment keeps its own timeout while it waits for others', async () => {
+  const { db, first } = await startFakes(1);
+  const release = first.hold('txn');
+  const slow = db.incr('n', 1, { timeoutMs: 200_000 });
+  await expect(db.incr('n', 1, { timeoutMs: 50 })).rejects.toMatchObject({
+    code: 'timeout',
+    outcome: 'failed',
+  });
+  release();
+  await slow;
+  await db.incr('n', 1, { timeoutMs: 200_000 });
+  expect(first.received.filter((name) => name === 'txn')).toHaveLength(2);
+});
+
+test('a watch opens without counting its keys', async () => {
+  const { db } = await startFakes(1);
+  const call = vi.spyOn(RpcConnection.prototype, 'call');
+  const watch = db.watch({ prefix: 'a' });
+  await watch.ready;
+  await watch.return?.();
+  const ranges = call.mock.calls.filter(([{ path }]) => path.endsWith('/Range'));
+  expect(ranges.map(([, request]) => request)).toMatchObject([{ rangeEnd: Buffer.alloc(0) }]);
 });
 
 test('without a leader, `one` also reads values that expire', async () => {

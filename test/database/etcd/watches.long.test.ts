@@ -17,19 +17,14 @@ const beginningOf = (request: WatchRequest['requestUnion']) => {
   return { from: request.value.startRevision, fragment: request.value.fragment };
 };
 
-test('a key that is not text ends a watch, after everything before it', async () => {
+test('a watch names a key that is not text, and goes on', async () => {
   const { db, first } = await startFakes(1);
-  first.onWatch = (_, stream) => {
-    const events = [put('a', 8n), put('b', 9n), put('c', 10n), put(binary, 10n), put('d', 11n)];
-    stream.write(first.changes({ events }));
-  };
+  first.onWatch = (_, stream) =>
+    stream.write(first.changes({ events: [put(binary, 8n), put('d', 9n)] }));
   const watch = db.watch();
-  expect((await watch.next()).value).toMatchObject({ key: 'a' });
-  expect((await watch.next()).value).toMatchObject({ key: 'b' });
-  await expect(watch.next()).rejects.toMatchObject({
-    code: 'unsupported',
-    message: expect.stringContaining('62696efffe'),
-  });
+  expect((await watch.next()).value).toMatchObject({ key: 'bin\ufffd0xfffe' });
+  expect((await watch.next()).value).toMatchObject({ key: 'd' });
+  await watch.return?.();
 });
 
 test('a response can have any number of changes', async () => {
@@ -53,7 +48,7 @@ test('only answers that were too large are asked for in parts', async () => {
       stream.write(first.changes({ events: [put('a', 8n)], fragment: true }));
       stream.write(first.changes({ events: [put('b', 8n)] }));
     } else {
-      const value = Buffer.alloc(65 << 20);
+      const value = Buffer.alloc(201 << 20);
       stream.write(first.changes({ events: [{ kv: { key: Buffer.from('a'), value } }] }));
     }
   };

@@ -49,8 +49,6 @@ export interface Engine {
    * Throws `unsupported` for requests that these nodes can never execute. If absent, `submit` reports them.
    */
   readonly assertSupported?: (asked: CallRequest) => void;
-  /** False if the nodes cannot queue transactions that conflict on a key (transaction-retries.ts). */
-  readonly hasTurns?: boolean;
   submit(options: CallOptions): Promise<Success>;
   /** Fetches the members, unless that was done recently or less than `ageMsMax` ago. Never rejects. */
   refreshNodes(timeoutMs: number, ageMsMax?: number): Promise<void>;

@@ -83,7 +83,6 @@ export class Retries {
    * turns.
    */
   async #turnWith(key: string): Promise<ReadValue | null> {
-    if (this.#requests.engine.hasTurns === false) return null;
     const { leftMs: timeoutMs } = this;
     const { fence, signal } = this.options;
     const options = { timeoutMs, ...(fence && { fence }), ...(signal && { signal }) };
