@@ -18,7 +18,7 @@ live         commit   happy paths on real processes: bugs, their fixes, safety
 launcher     commit   power cuts and redirection, through real system calls
 seeds        commit   the simulator, with seeds that are new for each commit
 mutants      commit   a tenth of the mutants, chosen by the commit
-recipe       commit   one anomaly of a real server and its control; a second user is refused
+recipe       commit   one anomaly of a real server and its control; a second user is refused; both engines agree
 long         commit   the long tests, most of them with real processes
 torture      commit   real clusters under load, faults and random commands
 slow         nightly  the slowest of our own tests, and the large benchmarks
@@ -31,7 +31,7 @@ more-pages   nightly  the page in Chromium: failures, lessons and large runs
 more-postgres nightly PostgreSQL 16 to 18 in the simulator
 corpus       nightly  small bugs and their corrected twins, simulated and live
 peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
-newer-etcd   nightly  the etcd tests on version 3.5
+newer-etcd   nightly  the etcd tests on the newest version that Debian has
 npm-packages nightly  published bugs of npm packages, and their fixes
 versions     nightly  equal traces and the simulator's contracts on Node.js 26.0
 tutorials    nightly  the tutorials as printed
@@ -270,6 +270,7 @@ stage_recipe() {
   need redis-server lsof etcd etcdctl postgres curl openssl
   bench correctness/recipes --rounds 1 --only redis-sentinel
   vitest test/peers/vitest.config.ts other-users --testNamePattern 'gateway|etcd|postgres|redis|Redis|mail'
+  vitest test/peers/vitest.config.ts contract-programs
 }
 
 stage_torture() {
@@ -314,7 +315,7 @@ stage_more_pages() {
 }
 
 stage_peers() {
-  need etcd redis-server postgres cc promtool lsof zsh fish curl python3 go rustc javac
+  need etcd etcdctl openssl redis-server postgres cc promtool lsof zsh fish curl python3 go rustc javac
   vitest test/peers/vitest.config.ts --exclude test/peers/recipes.test.ts --exclude 'test/peers/postgres/**' \
     --exclude 'test/peers/requests/**' --exclude 'test/peers/live/**' --exclude 'test/peers/launcher/**' \
     --exclude 'test/peers/corpus/**' --exclude test/peers/exports.test.ts \
@@ -324,10 +325,10 @@ stage_peers() {
 }
 
 stage_newer_etcd() {
-  need openssl lsof redis-server
-  unpack_debian_package trixie etcd-server "$work/newer-etcd"
+  need openssl lsof redis-server etcdctl
+  unpack_debian_package testing etcd-server "$work/newer-etcd"
   local PATH=$work/newer-etcd/usr/bin:$PATH
-  etcd --version | grep '^etcd Version: 3\.5\.' || { echo 'this stage needs etcd 3.5' >&2; return 1; }
+  etcd --version | grep '^etcd Version: 3\.[5-9]\.' || { echo 'this stage needs etcd 3.5 or newer' >&2; return 1; }
   vitest test/peers/vitest.config.ts test/peers/{etcd,redis/etcd,contract,production}
 }
 

@@ -1,6 +1,7 @@
 // A local etcd with the settings of production, and with etcd's own clients. Needs `etcd`, `etcdctl` and
 // `openssl` on PATH.
 
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -48,7 +49,7 @@ test('a small quota is kept, fills up, and can be raised', async () => {
   );
   expect(await quota()).toBe(2_000_000);
   await fail('for at in $(seq 30); do head -c 500000 /dev/zero | dsys put big -; done');
-  expect((await lab.run(['status'])).stdout).toMatch(/full/);
+  expect((await lab.run(['status'])).stdout).toContain('node1 is out of space');
   expect(await fail('dsys up --etcd quota-backend-bytes=90000000')).toContain(
     'running with another quota-backend-bytes',
   );
@@ -101,7 +102,7 @@ test('with a password and binary keys, the commands keep working', async () => {
   expect(await fail('DSYS_ETCD_PASSWORD=wrong dsys up')).toContain('authentication failed');
   const asRoot = (line: string) => succeed(`export DSYS_ETCD_PASSWORD=secret; ${line}`);
   await asRoot(
-    'dsys up --timeout 2m; dsys kill leader; dsys wait --for leader --timeout 2m; dsys start; dsys wait --for converged --timeout 2m',
+    'dsys up --timeout 2m; dsys kill leader; dsys wait --for leader --timeout 2m; dsys start all; dsys wait --for converged --timeout 2m',
   );
   expect(await asRoot('dsys status; dsys locks')).toContain('healthy');
   expect(await asRoot('dsys snapshot save all')).toContain('users and roles');
@@ -109,7 +110,7 @@ test('with a password and binary keys, the commands keep working', async () => {
   expect(await succeed(keys)).toBe('');
   expect(await asRoot('dsys down; dsys snapshot restore all --yes')).toContain('users and roles');
   expect(await succeed('ctl get --prefix "" --hex')).toBe(before);
-  expect(await asRoot("dsys get 'id\ufffd0xff' --timeout 1m")).toMatch(/^2\n/);
+  expect(await asRoot("dsys get 'id\ufffd0xff' --timeout 1m")).toMatch(/^2OK/);
 });
 
 test('with TLS, only clients with a certificate get in, and faults work', async () => {
@@ -131,7 +132,7 @@ test('with TLS, only clients with a certificate get in, and faults work', async 
   await succeed(
     'cd /; dsys down; dsys up --timeout 2m; dsys isolate node1; dsys wait --for leader --timeout 2m',
   );
-  expect(await succeed('dsys get a --via node2 --timeout 1m')).toMatch(/^1\n/);
+  expect(await succeed('dsys get a --via node2 --timeout 1m')).toMatch(/^1OK/);
   await fail('dsys get a --via node1');
   await succeed(
     `dsys heal; ${known} user add root:secret; ${known} user grant-role root root; ${known} auth enable`,
@@ -210,7 +211,18 @@ test("locks and status show the leases and locks of etcd's own clients, and a ve
 test('the first example of the guide shows two leaders', async () => {
   const page = readFileSync(new URL('../../docs/guide/etcd.md', import.meta.url), 'utf8');
   writeFileSync(join(lab.home, 'dsys.yaml'), /```yaml\n(.*?)```/s.exec(page)?.[1] ?? '');
-  await succeed(`dsys run --base-port ${lab.basePort} --timeout 2m`);
+  const run = lab.start([
+    'run',
+    '--config',
+    join(lab.home, 'dsys.yaml'),
+    '--base-port',
+    `${lab.basePort}`,
+    '--timeout',
+    '2m',
+  ]);
+  await using ends = new AsyncDisposableStack();
+  ends.defer(async () => void (run.kill('SIGINT') && (await run)));
+  await once(run.stdout, 'data');
   const beats = async (app: string) =>
     (await succeed(`dsys logs ${app}`)).match(/I lead.*/g)?.at(-1);
   await expect.poll(async () => (await beats('app1')) ?? beats('app2'), long).toBeDefined();

@@ -38,7 +38,7 @@ const refusals: readonly (readonly [RegExp, ErrorCode, string])[] = [
     'check the user and the password; if the address has no password, set DSYS_ETCD_PASSWORD',
   ],
   [
-    /user name is empty/,
+    /user name (is empty|not found)/,
     'unauthorized',
     'for a local cluster, set DSYS_ETCD_PASSWORD to the password of root; for another, use etcd://USER:PASSWORD@HOST',
   ],

@@ -174,13 +174,17 @@ export class Servers {
         if (isUnusable(error)) unusable.add(server);
         else unusable.delete(server);
         const isOver = !this.#mayRepeat(error, call, how) || this.#isOutOfTime(call, unusable);
-        const failure = this.#failureOf(error, call, server);
+        const isChallenge = this.#isChallenge(error, call);
+        call.isChallenged ||= isChallenge;
+        // If the time ends during the login, the user lacks no password.
+        const failure = isChallenge
+          ? failureOf(notInTime, call, server.node)
+          : this.#failureOf(error, call, server);
         // Prefer an earlier refusal as the error, because it explains more than the silence of another
         // server.
         const isOneOf = (...kinds: RpcError['kind'][]) => kinds.includes(error.kind);
         if (isOver) throw isOneOf('unreachable', 'silent') ? (said ?? failure) : failure;
         if (isOneOf('refused', 'foreign')) said = failure;
-        call.isChallenged ||= isAboutToken(error) || isDenied(error);
         if (isOneOf('silent', 'lost')) call.unanswered += 1;
         const pauseMs = this.#pauseMs(call);
         call.tries += 1;
@@ -329,11 +333,14 @@ export class Servers {
         return false;
       case 'refused':
         if (isForVoters(error)) return this.#candidates(call).length > 1;
-        if (isAboutToken(error)) return this.#login.hasUser || /auth store/.test(error.message);
-        // A client certificate may name a user without permissions.
-        if (isDenied(error)) return this.#login.isOnDemand && this.#login.token === null;
-        return /^no leader/.test(error.message);
+        return this.#isChallenge(error, call) || /^no leader|auth store/.test(error.message);
     }
+  }
+
+  /** Would a login help? Without one, a client certificate may name a user who lacks the permission. */
+  #isChallenge(error: RpcError, call: EtcdCall): boolean {
+    if (isAboutToken(error)) return this.#login.hasUser;
+    return isDenied(error) && this.#login.isOnDemand && !call.isChallenged;
   }
 
   /** Converts an error for the caller. Unless the server is healthy, later requests go to another one. */
@@ -362,6 +369,8 @@ const readOnly: readonly string[] = [
   MaintenanceService.hashKv,
 ].map(({ path }) => path);
 
+const notInTime = new RpcError('silent', 'no response in time');
+
 const anyWatch = WatchRequest.fromPartial({
   requestUnion: { $case: 'createRequest', value: { key: Buffer.of(0) } },
 });
@@ -376,7 +385,7 @@ function isDenied(error: unknown): boolean {
   return (
     error instanceof RpcError &&
     error.kind === 'refused' &&
-    /^permission denied/.test(error.message)
+    /^(permission denied|user name not found)/.test(error.message)
   );
 }
 
@@ -500,8 +509,7 @@ class SharedWork<Value> {
     });
     const running = this.#running;
     return new Promise((resolve, reject) => {
-      const giveUp = () => reject(new RpcError('silent', 'no response in time'));
-      const timer = setTimeout(giveUp, timeoutMs);
+      const timer = setTimeout(() => reject(notInTime), timeoutMs);
       running.then(resolve, reject).finally(() => clearTimeout(timer));
     });
   }
