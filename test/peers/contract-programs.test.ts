@@ -1,14 +1,20 @@
 // Generated programs give the same results on both engines. Versions and times differ, so a program refers to
 // the versions that it has seen, and only the hour of an expiry is compared.
-// @ts-nocheck: the programs include calls that the types forbid.
 
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { Db } from '../../src/database/client/api.ts';
+import type {
+  BatchOperation,
+  Db,
+  Entry,
+  Lease,
+  Transaction,
+} from '../../src/database/client/api.ts';
 import { DsysError } from '../../src/foundation/errors.ts';
 import { startCluster } from '../../src/harness/testing/testing.ts';
 
 const patient = { timeoutMs: 60_000 };
+const leaseTerms = { ttlMs: 600_000 };
 const hourMs = 3_600_000;
 
 const key = fc.constantFrom('a', 'a/1', 'a/2', 'b', 'é');
@@ -24,96 +30,143 @@ const value = fc.constantFrom(
   'x',
   '9007199254740991',
 );
-const by = fc.constantFrom(1, 0, -2, 2 ** 52);
-const ttlMs = fc.constantFrom(hourMs, 2 * hourMs);
-/** How many writes of the key ago. */
-const age = fc.constantFrom('missing', 0, 1);
-const maybe = (fields) => fc.record(fields, { requiredKeys: [] });
-const withOptions = (fields, ...options) =>
-  fc.tuple(fc.record(fields), ...options).map((parts) => Object.assign({}, ...parts));
-const expiry = fc.oneof(
-  maybe({ ttlMs: fc.oneof(ttlMs, fc.constant('keep')) }),
-  fc.constant({ lease: true }),
-);
-const step = fc.oneof(
-  fc.record({ get: key }),
-  withOptions({ put: key, value }, expiry, maybe({ age })),
-  withOptions({ put: key, value }, expiry),
-  withOptions({ del: key }, maybe({ age })),
-  withOptions({ incr: key, by }, maybe({ ttlMs })),
-);
-const range = withOptions(
-  { prefix: fc.constantFrom('', 'a', 'a/') },
-  maybe({ after: key, before: key }),
-);
-const operation = fc.oneof(
-  { weight: 8, arbitrary: fc.record({ single: step }) },
-  {
-    weight: 2,
-    arbitrary: fc.record({
-      batch: fc.array(fc.oneof(step, fc.record({ check: key, age })), { maxLength: 3 }),
-    }),
-  },
-  { weight: 2, arbitrary: fc.record({ transaction: fc.array(step, { maxLength: 4 }) }) },
-  fc.record({
-    scan: withOptions({}, range, maybe({ reverse: fc.boolean(), limit: fc.constantFrom(1, 2) })),
-  }),
-  fc.record({ count: range }),
-  fc.record({ deleteRange: range }),
-  fc.constant({ release: true }),
-);
+const steps = fc.record({
+  kind: fc.constantFrom('get', 'put', 'put', 'del', 'incr', 'check'),
+  key,
+  value,
+  by: fc.constantFrom(1, 0, -2, 2 ** 52),
+  expiry: fc.constantFrom<number | 'keep' | 'lease' | null>(
+    null,
+    null,
+    hourMs,
+    2 * hourMs,
+    'keep',
+    'lease',
+  ),
+  /** The key must be missing, or have its last version, or the one before. */
+  condition: fc.constantFrom(null, null, null, 'missing', -1, -2),
+});
+const operations = fc.record({
+  kind: fc.constantFrom(
+    ...([
+      'single',
+      'single',
+      'single',
+      'single',
+      'batch',
+      'transaction',
+      'scan',
+      'count',
+      'deleteRange',
+      'release',
+    ] as const),
+  ),
+  steps: fc.array(steps, { minLength: 1, maxLength: 3 }),
+  range: fc.record(
+    { prefix: fc.constantFrom('', 'a', 'a/'), after: key, before: key },
+    { requiredKeys: ['prefix'] },
+  ),
+  order: fc.record({ reverse: fc.boolean(), limit: fc.constantFrom(1, 2, 10) }),
+});
+type Generated<Source> = Source extends fc.Arbitrary<infer Value> ? Value : never;
 
-/** Returns the result of each operation, and the keys after it. */
-async function run(db: Db, program): Promise<unknown[]> {
-  await db.deleteRange({ prefix: '', ...patient });
-  const versions = new Map<string, number[]>();
-  const newLease = () => db.lease({ ttlMs: 600_000 });
-  let lease = await newLease();
-  const resolved = ({ age, lease: hasLease, ...rest }) => {
-    const version = versions.get(rest.put ?? rest.del ?? rest.check)?.at(-1 - age) ?? 0;
-    const condition = age !== undefined && {
-      ['check' in rest ? 'version' : 'ifVersion']: age === 'missing' ? 0 : version,
-    };
-    return { ...rest, ...condition, ...(hasLease && { lease }) };
-  };
-  const apply = (target, { get, put, del, incr, value, by, ...rest }, options = {}) => {
-    if (get) return target.get(get, ...(target === db ? [options] : [])).then(shown);
-    if (put)
-      return Promise.resolve(target.put(put, value, { ...rest, ...options })).then(() => 'ok');
-    if (del) return Promise.resolve(target.del(del, { ...rest, ...options })).then(() => 'ok');
-    return target.incr(incr, by, { ...rest, ...options }).then((sum) => sum.value ?? sum);
-  };
-  const actions = {
-    single: (each) => apply(db, resolved(each), patient),
-    batch: (steps) =>
-      db.batch(steps.map(resolved), patient).then(({ values, sums }) => [values.map(shown), sums]),
-    transaction: (steps) =>
-      db.transaction((tx) => Array.fromAsync(steps, (each) => apply(tx, resolved(each))), patient),
-    scan: (options) => Array.fromAsync(db.scan({ ...options, ...patient }), shown),
-    count: (options) => db.count({ ...options, ...patient }),
-    deleteRange: (options) => db.deleteRange({ ...options, ...patient }),
-    async release() {
-      await lease.release();
-      lease = await newLease();
-    },
-  };
-  const results: unknown[] = [];
-  for (const [[name, argument]] of program.map(Object.entries)) {
-    const result = await Promise.try(actions[name], argument).catch((error) => {
-      if (error instanceof DsysError) return [error.code, error.outcome];
-      throw error;
-    });
-    const entries = await Array.fromAsync(db.scan(patient));
-    for (const { key, version } of entries)
-      versions.set(key, [...new Set([...(versions.get(key) ?? []), version.index])]);
-    results.push([name, result, entries.map(shown)]);
+class Run {
+  readonly #db: Db;
+  readonly #versions = new Map<string, number[]>();
+  #lease: Lease;
+
+  constructor(db: Db, lease: Lease) {
+    this.#db = db;
+    this.#lease = lease;
   }
-  await lease.release();
-  return results;
+
+  /** Returns the result of each operation, and the keys after it. */
+  static async of(db: Db, program: readonly Generated<typeof operations>[]): Promise<unknown[]> {
+    await db.deleteRange({ prefix: '', ...patient });
+    const run = new Run(db, await db.lease(leaseTerms));
+    const results: unknown[] = [];
+    for (const operation of program) {
+      const result = await run.#execute(operation).catch((error: unknown) => {
+        if (error instanceof DsysError) return [error.code, error.outcome];
+        throw error;
+      });
+      const entries = await Array.fromAsync(db.scan(patient));
+      for (const { key, version } of entries)
+        run.#versions.set(key, [...new Set([...(run.#versions.get(key) ?? []), version.index])]);
+      results.push([operation.kind, result, entries.map(shown)]);
+    }
+    await run.#lease.release();
+    return results;
+  }
+
+  async #execute({ kind, steps, range, order }: Generated<typeof operations>): Promise<unknown> {
+    const db = this.#db;
+    const calls = steps.map((step) => this.#resolve(step));
+    switch (kind) {
+      case 'single':
+        return Array.fromAsync(calls, (each) => call(db, each, patient));
+      case 'transaction':
+        return db.transaction(
+          (tx) => Array.fromAsync(calls, (each) => call(tx, each, {})),
+          patient,
+        );
+      case 'batch':
+        return db.batch(calls, patient).then(({ values, sums }) => [values.map(shown), sums]);
+      case 'scan':
+        return Array.fromAsync(db.scan({ ...range, ...order, ...patient }), shown);
+      case 'release':
+        await this.#lease.release();
+        this.#lease = await db.lease(leaseTerms);
+        return null;
+      default:
+        return db[kind]({ ...range, ...patient });
+    }
+  }
+
+  #resolve({ kind, key, value, by, expiry, condition }: Generated<typeof steps>): BatchOperation {
+    const version =
+      typeof condition === 'number' ? (this.#versions.get(key)?.at(condition) ?? 0) : 0;
+    const ifVersion = condition !== null && { ifVersion: version };
+    if (kind === 'get') return { get: key };
+    if (kind === 'check') return { check: key, version };
+    if (kind === 'del') return { del: key, ...ifVersion };
+    if (kind === 'incr')
+      return { incr: key, by, ...(typeof expiry === 'number' && { ttlMs: expiry }) };
+    const end = expiry === 'lease' ? { lease: this.#lease } : expiry !== null && { ttlMs: expiry };
+    return { put: key, value, ...end, ...ifVersion };
+  }
 }
 
-function shown({ key, text, expiresAt }) {
-  return { key, text, hours: expiresAt && Math.round((expiresAt - Date.now()) / hourMs) };
+/** Executes a step of a batch with the method of the same name. */
+async function call(
+  target: Db | Transaction,
+  step: BatchOperation,
+  options: object,
+): Promise<unknown> {
+  if ('get' in step || 'check' in step) {
+    const key = 'get' in step ? step.get : step.check;
+    return shown({
+      key,
+      ...(await ('batch' in target ? target.get(key, options) : target.get(key))),
+    });
+  }
+  if ('incr' in step) {
+    const { incr, by, ...rest } = step;
+    const sum = await target.incr(incr, by, { ...rest, ...options });
+    return typeof sum === 'number' ? sum : sum.value;
+  }
+  if ('put' in step) {
+    const { put, value, ...rest } = step;
+    await target.put(put, value, { ...rest, ...options });
+  } else {
+    const { del, ...rest } = step;
+    await target.del(del, { ...rest, ...options });
+  }
+  return 'ok';
+}
+
+function shown({ key, text, expiresAt }: Pick<Entry, 'key' | 'text' | 'expiresAt'>) {
+  return { key, text, hours: expiresAt && Math.round((Number(expiresAt) - Date.now()) / hourMs) };
 }
 
 test('200 generated programs give the same results on both engines', async () => {
@@ -122,9 +175,9 @@ test('200 generated programs give the same results on both engines', async () =>
   const clients = [await dsys.connect(), await etcd.connect()];
   const all: unknown[] = [];
   const property = fc.property(
-    fc.array(operation, { minLength: 1, maxLength: 25, size: 'max' }),
+    fc.array(operations, { minLength: 1, maxLength: 25, size: 'max' }),
     async (program) => {
-      const [ofDsys, ofEtcd] = await Promise.all(clients.map((db) => run(db, program)));
+      const [ofDsys, ofEtcd] = await Promise.all(clients.map((db) => Run.of(db, program)));
       expect(ofEtcd).toEqual(ofDsys);
       all.push(ofEtcd);
     },

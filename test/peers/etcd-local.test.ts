@@ -56,6 +56,8 @@ test('a small quota is kept, fills up, and can be raised', async () => {
   await succeed(
     'dsys down; dsys up --etcd quota-backend-bytes=90000000; ctl alarm disarm; dsys put a 1 --timeout 1m',
   );
+  await fail('dsys down; dsys up --etcd heartbeat-interval=5000');
+  await succeed('dsys up');
   expect(await quota()).toBe(90_000_000);
 });
 
@@ -134,10 +136,13 @@ test('with TLS, only clients with a certificate get in, and faults work', async 
   );
   expect(await succeed('dsys get a --via node2 --timeout 1m')).toMatch(/^1OK/);
   await fail('dsys get a --via node1');
+  await succeed('dsys pause node1; dsys get a --timeout 1m; dsys resume node1');
   await succeed(
     `dsys heal; ${known} user add root:secret; ${known} user grant-role root root; ${known} auth enable`,
   );
-  await succeed('DSYS_ETCD_PASSWORD=secret dsys put a 3 --timeout 1m');
+  expect(
+    await succeed('export DSYS_ETCD_PASSWORD=secret; dsys put a 3 --timeout 1m; dsys status'),
+  ).toContain(' 1 key ');
 });
 
 test('no lease of a TTL is left behind, and ordinary clients read the values', async () => {
@@ -168,6 +173,10 @@ test('no lease of a TTL is left behind, and ordinary clients read the values', a
     `ctl put --lease ${lease} x 1; ctl put --lease ${lease} y 1; dsys del x --timeout 1m`,
   );
   expect((await db.get('y', patient)).found).toBe(true);
+  await db.put('own', '1', month);
+  const ofTtl = /^64\w{14}$/m.exec(await succeed('ctl lease list'))?.[0];
+  await succeed(`ctl put --lease ${ofTtl} shared 1; dsys put own 2 --timeout 1m`);
+  expect((await db.get('shared', patient)).found).toBe(true);
 });
 
 test('what differs: etcd counts an expired value until it removes it, and increments share a change', async () => {
@@ -178,7 +187,16 @@ test('what differs: etcd counts an expired value until it removes it, and increm
   expect(await db.count(patient)).toBe(1);
   await expect.poll(() => db.count(patient), long).toBe(0);
   const sums = await Promise.all([1, 2, 3].map(() => db.incr('n', 1, patient)));
-  expect(new Set(sums.map(({ version }) => version.index)).size).toBe(2);
+  const replace = ({ version }: (typeof sums)[number]) =>
+    db.put('n', 'x', { ifVersion: version.index, ...patient }).then(
+      () => 'ok',
+      ({ code }) => code,
+    );
+  expect(await Array.fromAsync(sums, replace)).toEqual([
+    'condition-failed',
+    'condition-failed',
+    'ok',
+  ]);
 });
 
 test("locks and status show the leases and locks of etcd's own clients, and a verdict says that it lacks them", async () => {

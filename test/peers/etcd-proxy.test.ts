@@ -118,7 +118,7 @@ test('no message crosses a cut in either direction, by the counters of etcd itse
   // Another key: a write of `a` that has timed out may still be applied after the cut.
   await patiently(() => dsys('put c 3 --via node2'));
   expect(await crossed()).toEqual(before);
-  await patiently(async () => expect(await dsys('status')).toMatch(/CUT OFF .*: node1$/m));
+  await patiently(async () => expect(await dsys('status')).toMatch(/degraded: node1 is cut off/));
 
   await dsys('heal');
   expect(await patiently(() => dsys('get c --via node1'))).toBe('3');

@@ -23,7 +23,7 @@ export interface EtcdPlan {
 
 const unknownFlag = /^flag provided but not defined/;
 const otherVariables = ['ETCD_UNSUPPORTED_ARCH', 'ETCD_VERSION', 'ETCD_HELP'];
-const clientAuthentication = '1.3.6.1.5.5.7.3.2';
+const usages = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' };
 
 /** An empty value removes a setting. */
 export async function planEtcd(
@@ -96,11 +96,16 @@ function checkTls(settings: EtcdSettings): void {
       'add --etcd cert-file=FILE --etcd key-file=FILE',
     );
   const { keyUsage } = readServerCertificate(certFile, keyFile);
-  if (verifiesClients && keyUsage?.includes(clientAuthentication) === false)
-    throw argumentError(
-      `dsys connects with the certificate of the servers, but ${certFile} is not valid for clients`,
-      'issue it with extendedKeyUsage = serverAuth, clientAuth',
-    );
+  // The commands connect with the certificate of the servers.
+  const roles = verifiesClients
+    ? (['serverAuth', 'clientAuth'] as const)
+    : (['serverAuth'] as const);
+  const missing = roles.find((role) => keyUsage?.includes(usages[role]) === false);
+  if (missing === undefined) return;
+  throw argumentError(
+    `${certFile} is not valid for ${missing}`,
+    `use a certificate with extendedKeyUsage = ${roles.join(', ')}`,
+  );
 }
 
 function readServerCertificate(certFile: string, keyFile: string): X509Certificate {

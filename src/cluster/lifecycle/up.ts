@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { DsysError, dsys } from '../../foundation/errors.ts';
+import type { EtcdSettings } from '../../foundation/home/etcd-settings.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { count } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
@@ -92,11 +93,20 @@ async function tryUp(plan: UpPlan, options: UpOptions, progress: WaitProgress): 
   progress.done(portsLine(plan));
   for (const variable of plan.etcd?.ignored ?? [])
     progress.warn(`${variable} is not a setting of etcd, so it is ignored`);
-  const cluster = await withEtcdSettings(await clusterFor(plan), plan);
+  const before = await clusterFor(plan);
+  const cluster = await withEtcdSettings(before, plan.etcd?.settings);
   if (plan.isMove && cluster.file.servers && keepsAddresses(cluster))
     progress.warn('servers that have stored their old addresses may not find each other');
   const manager = (options.managerOf ?? storeManagerOf)(cluster);
-  return startAndWait({ plan, cluster, manager, progress, startedAt, ...options });
+  try {
+    return await startAndWait({ plan, cluster, manager, progress, startedAt, ...options });
+  } catch (cause) {
+    // etcd refuses some settings only when it starts. They must not keep the cluster from starting again.
+    const isRefused = cause instanceof DsysError && cause.code === 'start-failed';
+    if (isRefused && plan.create === null)
+      await withEtcdSettings(cluster, before.file.etcd?.settings ?? {});
+    throw cause;
+  }
 }
 
 async function clusterFor({ name, create, isMove, basePort }: UpPlan): Promise<Cluster> {
@@ -105,12 +115,15 @@ async function clusterFor({ name, create, isMove, basePort }: UpPlan): Promise<C
   return isMove ? moveCluster(paths, basePort) : readCluster(paths);
 }
 
-async function withEtcdSettings(cluster: Cluster, { etcd: planned }: UpPlan): Promise<Cluster> {
+async function withEtcdSettings(
+  cluster: Cluster,
+  settings: EtcdSettings | undefined,
+): Promise<Cluster> {
   const { etcd } = cluster.file;
-  if (!etcd || !planned || isDeepStrictEqual(planned.settings, etcd.settings ?? {})) return cluster;
+  if (!etcd || !settings || isDeepStrictEqual(settings, etcd.settings ?? {})) return cluster;
   return changeCluster(cluster.paths, (file) => ({
     ...file,
-    etcd: { ...etcd, settings: planned.settings },
+    etcd: { ...etcd, settings },
   }));
 }
 

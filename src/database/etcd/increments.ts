@@ -15,7 +15,7 @@ import { unlessExpired } from './leases.ts';
 import { refusal } from './rpc-failures.ts';
 import type { EtcdCall, Servers } from './servers.ts';
 import { EtcdTransaction } from './txn.ts';
-import { bytesOf } from './values.ts';
+import { bytesOf, versionAt } from './values.ts';
 
 type Operation = Extract<WriteOperation, { readonly kind: 'increment' }>;
 
@@ -91,9 +91,14 @@ export class Increments {
         for (const { call } of sums.keys()) call.unresolved = 0;
         return false;
       }
-      const { version, via } = done;
-      for (const [{ resolve }, number] of sums)
-        resolve({ kind: 'written', version, acks: [], number, via });
+      // Only the last sum is ever stored. With its version, a conditional write that is based on an earlier sum
+      // would succeed. So those get the revision before, which the key can never have again.
+      const earlier = versionAt(BigInt(done.version.index - 1));
+      let left = sums.size;
+      for (const [{ resolve }, number] of sums) {
+        const version = --left === 0 ? done.version : earlier;
+        resolve({ kind: 'written', version, acks: [], number, via: done.via });
+      }
     }
     const message = `the value of ${key} is not a whole number, or it or the sum is beyond ±(2^53 - 1)`;
     for (const each of sharing)

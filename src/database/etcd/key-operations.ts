@@ -129,7 +129,8 @@ export class KeyOperations {
       { ...range, keysOnly: true },
       deletedKeysMax,
     );
-    const [first, last] = [kvs[0], kvs.at(-1)];
+    const [first] = kvs;
+    const last = kvs.at(-1);
     if (first === undefined || last === undefined)
       return { kind: 'deleted', version: missingAt(header), count: 0, next: rest };
     const end = `${keyText(last.key)}\0`;

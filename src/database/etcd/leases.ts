@@ -13,7 +13,13 @@ import { limits } from '../../core/model/limits.ts';
 import { forEachConcurrently } from '../../foundation/concurrency.ts';
 import { ignoreFailure } from '../../foundation/errors.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
-import { type KeyValue, LeaseGrantRequest, LeaseRevokeRequest, LeaseService } from './rpc.ts';
+import {
+  type KeyValue,
+  LeaseGrantRequest,
+  LeaseRevokeRequest,
+  LeaseService,
+  LeaseTimeToLiveRequest,
+} from './rpc.ts';
 import { hasReason } from './rpc-failures.ts';
 import type { EtcdCall, Servers } from './servers.ts';
 
@@ -45,25 +51,26 @@ export async function beginTtl(servers: Servers, call: EtcdCall, ttlMs: number):
 }
 
 /**
- * Revokes the leases of TTLs among these, which no key may have any more. The write has happened or failed
- * by then, so this has its own time and never fails: a lease that is left expires by itself.
+ * Revokes the leases of TTLs that these keys no longer have. The write has happened or failed by then, so
+ * this has its own time and never fails: a lease that is left expires by itself.
  */
 export async function endTtls(
   servers: Servers,
   call: EtcdCall,
-  leases: readonly bigint[],
+  former: readonly Pick<KeyValue, 'key' | 'lease'>[],
 ): Promise<void> {
-  const unused = leases.filter((lease) => deadlineOf(lease) !== null);
+  const unused = former.filter(({ lease }) => deadlineOf(lease) !== null);
   if (unused.length === 0) return;
-  const end = (lease: bigint) =>
-    endLease(
-      servers,
-      { ...call, unresolved: 0, deadline: monotonicMs() + call.timeoutMs },
-      lease,
-    ).catch((error: unknown) => {
+  await forEachConcurrently(unused, revocationsAtOnce, async ({ key, lease }) => {
+    const own = { ...call, unresolved: 0, deadline: monotonicMs() + call.timeoutMs };
+    const request = LeaseTimeToLiveRequest.create({ ID: lease, keys: true });
+    const { response } = await servers.ask(own, [LeaseService.leaseTimeToLive, request]);
+    // Another program may have given the lease to further keys. The leader may not have applied our write.
+    if (response.TTL < 0n || response.keys.some((other) => !other.equals(key))) return;
+    await endLease(servers, own, lease).catch((error: unknown) => {
       if (!hasReason(error, /lease not found/)) throw error;
     });
-  await forEachConcurrently(unused, revocationsAtOnce, end).catch(ignoreFailure);
+  }).catch(ignoreFailure);
 }
 
 /** The id is chosen here, because etcd's own ids may not fit into a JavaScript number. */

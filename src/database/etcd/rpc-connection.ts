@@ -1,6 +1,6 @@
 // The connection to one etcd server. Calls end with a response or an RpcError.
 
-import { isIP } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import { checkServerIdentity, createSecureContext } from 'node:tls';
 import {
   type ChannelCredentials,
@@ -201,10 +201,18 @@ function credentialsOf(tls: EtcdAddress['tls'], host: string): ChannelCredential
   if (tls === null) return credentials.createInsecure();
   const { isPinned = false, ...files } = tls;
   const context = createSecureContext({ ...files, allowPartialTrustChain: isPinned });
-  return credentials.createFromSecureContext(context, {
+  const secure = credentials.createFromSecureContext(context, {
     checkServerIdentity: (_, certificate) =>
       isPinned ? undefined : checkServerIdentity(host, certificate),
   });
+  // grpc-js never ends a handshake with a silent server, which would keep the process alive after `close`.
+  const createConnector = secure._createSecureConnector.bind(secure);
+  secure._createSecureConnector = (...target) => {
+    const connector = createConnector(...target);
+    const connect = connector.connect.bind(connector);
+    return Object.assign(connector, { connect: (socket: Socket) => connect(socket.unref()) });
+  };
+  return secure;
 }
 
 function metadataOf({ token, needsLeader }: Pick<CallLimits, 'token' | 'needsLeader'>): Metadata {

@@ -16,7 +16,11 @@ const freeSpace = 'compact and defragment it, then clear the alarm: etcdctl alar
 const refusals: readonly (readonly [RegExp, ErrorCode, string])[] = [
   [/not enabled/, 'unauthorized', 'leave out the user and password: this cluster has no users'],
   [/^Received message larger/, 'invalid-argument', 'read fewer keys at once'],
-  [/^no leader/, 'unavailable', 'start more of its servers; reads with consistency one still work'],
+  [
+    /^no leader/,
+    'unavailable',
+    'start more of its servers; reads with consistency one still work, unless they need a login',
+  ],
   [/for learner/, 'unavailable', 'add the address of a member that votes'],
   [/too many requests/, 'overloaded', 'send fewer requests at once'],
   [
@@ -29,7 +33,7 @@ const refusals: readonly (readonly [RegExp, ErrorCode, string])[] = [
   [
     /too many operations/,
     'invalid-argument',
-    'use smaller transactions: etcd counts gets, puts and checks, and allows 128 of each kind together',
+    'use smaller transactions: etcd counts gets, puts and checks, and by default allows 128 of each kind together',
   ],
   [/request is too large/, 'invalid-argument', 'use several smaller transactions'],
   [
@@ -40,7 +44,7 @@ const refusals: readonly (readonly [RegExp, ErrorCode, string])[] = [
   [
     /user name (is empty|not found)/,
     'unauthorized',
-    'for a local cluster, set DSYS_ETCD_PASSWORD to the password of root; for another, use etcd://USER:PASSWORD@HOST',
+    'set DSYS_ETCD_PASSWORD to the password of root, or attach the cluster as etcd://USER:PASSWORD@HOST',
   ],
   [
     /authentication|permission|auth token|auth store/,

@@ -164,6 +164,7 @@ export class Servers {
     work: (server: Server) => Promise<Result>,
   ): Promise<Result> {
     let said: unknown = null;
+    let hasLoggedIn = false;
     const unusable = new Set<Server>();
     for (;;) {
       const server = this.#choose(call);
@@ -173,9 +174,12 @@ export class Servers {
         if (!(error instanceof RpcError)) throw error;
         if (isUnusable(error)) unusable.add(server);
         else unusable.delete(server);
-        const isOver = !this.#mayRepeat(error, call, how) || this.#isOutOfTime(call, unusable);
-        const isChallenge = this.#isChallenge(error, call);
+        const isChallenge: boolean = this.#isChallenge(error, hasLoggedIn);
+        hasLoggedIn ||= isChallenge;
         call.isChallenged ||= isChallenge;
+        const mayRepeat =
+          this.#mayRepeat(error, call, how) || (isChallenge && !how.isOptional && !call.hasEnded);
+        const isOver = !mayRepeat || this.#isOutOfTime(call, unusable);
         // If the time ends during the login, the user lacks no password.
         const failure = isChallenge
           ? failureOf(notInTime, call, server.node)
@@ -333,14 +337,14 @@ export class Servers {
         return false;
       case 'refused':
         if (isForVoters(error)) return this.#candidates(call).length > 1;
-        return this.#isChallenge(error, call) || /^no leader|auth store/.test(error.message);
+        return /^no leader|auth store/.test(error.message);
     }
   }
 
   /** Would a login help? Without one, a client certificate may name a user who lacks the permission. */
-  #isChallenge(error: RpcError, call: EtcdCall): boolean {
+  #isChallenge(error: RpcError, hasLoggedIn: boolean): boolean {
     if (isAboutToken(error)) return this.#login.hasUser;
-    return isDenied(error) && this.#login.isOnDemand && !call.isChallenged;
+    return isDenied(error) && this.#login.isOnDemand && !hasLoggedIn;
   }
 
   /** Converts an error for the caller. Unless the server is healthy, later requests go to another one. */

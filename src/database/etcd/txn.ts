@@ -84,7 +84,8 @@ export class EtcdTransaction {
 
   /** Requires the lock to be held with this token. */
   fence({ name, token: revision }: Fence): this {
-    const [key, cause] = [bytesOf(lockKey(name)), because('fenced', name)];
+    const key = bytesOf(lockKey(name));
+    const cause = because('fenced', name);
     this.#conditions.push({ key, target: 'createRevision', revision, cause, stored: null });
     return this;
   }
@@ -131,7 +132,7 @@ export class EtcdTransaction {
   /** `isRepeatable`: a second execution does no harm. */
   async commit({ isRepeatable = false } = {}): Promise<Committed | Aborted> {
     const isWrite = this.#writes.length > 0 && !isRepeatable;
-    let unused = () => [...this.#ttls.keys()].map(({ lease }) => lease);
+    let unused: readonly Pick<KeyValue, 'key' | 'lease'>[] = [...this.#ttls.keys()];
     try {
       await this.#beginTtls();
       const done = await this.#decide(isWrite);
@@ -142,8 +143,7 @@ export class EtcdTransaction {
       const read = readIn(response);
       const ranged = this.#isRange ? read.flat() : [];
       const kept = new Set(this.#writes.map(({ value }) => 'lease' in value && value.lease));
-      const replaced = [...ranged, ...replacedIn(response)].map(({ lease }) => lease);
-      unused = () => replaced.filter((lease) => !kept.has(lease));
+      unused = [...ranged, ...replacedIn(response)].filter(({ lease }) => !kept.has(lease));
       return {
         why: null,
         version: versionAt(response.header?.revision ?? 0n),
@@ -152,10 +152,10 @@ export class EtcdTransaction {
         deleted: ranged.filter(unlessExpired).length,
       };
     } catch (error) {
-      if (!(error instanceof DsysError) || error.outcome === 'unknown') unused = () => [];
+      if (!(error instanceof DsysError) || error.outcome === 'unknown') unused = [];
       throw error;
     } finally {
-      await endTtls(this.#servers, this.#call, unused());
+      await endTtls(this.#servers, this.#call, unused);
     }
   }
 

@@ -23,21 +23,31 @@ export const lockRange = { key: bytesOf(lockPrefix), rangeEnd: endOfPrefix(lockP
 /** The mark in the name of a key that is not UTF-8: the bytes `id`, 255 are called `id�0xff`. */
 export const bytesMark = '\ufffd0x';
 
+const namePattern = /^(.*)\ufffd0x((?:[0-9a-f]{2})+)(\0?)$/s;
+
+/** A text that looks like such a name gets one too, so that no two keys have the same. */
 export function keyText(key: Buffer): string {
   const text = key.toString();
-  if (isUtf8(key)) return text;
-  const start = text.slice(0, text.indexOf('\ufffd'));
+  const start = isUtf8(key) ? namePattern.exec(text)?.[1] : validStartOf(key);
+  if (start === undefined) return text;
   return start + bytesMark + key.toString('hex', Buffer.byteLength(start));
+}
+
+/** The longest text with which the key begins. */
+function validStartOf(key: Buffer): string {
+  // Decoding replaces an invalid byte, so the two first differ within that replacement.
+  const decoded = bytesOf(key.toString());
+  let end = decoded.findIndex((byte, at) => byte !== key[at]);
+  while (!isUtf8(key.subarray(0, end))) end--;
+  return key.toString('utf8', 0, end);
 }
 
 /** The inverse of `keyText`. A null character after a name gives the next key, as it does after text. */
 export function keyBytes(key: string): Buffer {
-  const [, start = '', hex, next = ''] =
-    /^([^\ufffd]*)\ufffd0x((?:[0-9a-f]{2})+)(\0?)$/.exec(key) ?? [];
-  const bytes = hex && Buffer.concat([bytesOf(start), Buffer.from(hex, 'hex'), bytesOf(next)]);
-  return bytes && keyText(bytes.subarray(0, bytes.length - next.length)) + next === key
-    ? bytes
-    : bytesOf(key);
+  const [, start = '', hex, next = ''] = namePattern.exec(key) ?? [];
+  if (hex === undefined) return bytesOf(key);
+  const bytes = Buffer.concat([bytesOf(start), Buffer.from(hex, 'hex')]);
+  return keyText(bytes) + next === key ? Buffer.concat([bytes, bytesOf(next)]) : bytesOf(key);
 }
 
 export function isReserved(key: Buffer | string): boolean {

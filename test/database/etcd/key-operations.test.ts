@@ -15,13 +15,13 @@ const binary = Buffer.from('bin\xff\xfe', 'latin1');
 test('the name of a key gives its bytes back, and begins with its text', async () => {
   const piece = fc.oneof(
     fc
-      .constantFrom('a', 'é', '😀', '\0', '\ufeff', '\ufffd', '\ufffd0x', '61')
+      .constantFrom('a', 'é', '😀', '\0', '\ufeff', '\ufffd', '\ufffd0x', '\ufffd0xff', '61')
       .map((text) => Buffer.from(text)),
-    fc.constantFrom(0x80, 0xc3, 0xed, 0xf0, 0xff).map((byte) => Buffer.of(byte)),
+    fc.constantFrom(0x80, 0xbf, 0xc3, 0xed, 0xef, 0xf0, 0xff).map((byte) => Buffer.of(byte)),
   );
   const property = fc.property(fc.array(piece, { maxLength: 6 }), (pieces) => {
-    const key = Buffer.concat([Buffer.from('é/'), ...pieces]);
-    expect(keyText(key)).toMatch(/^é\//);
+    const key = Buffer.concat([Buffer.from('\ufffd/'), ...pieces]);
+    expect(keyText(key)).toMatch(/^\ufffd\//);
     expect(keyBytes(keyText(key))).toEqual(key);
     expect(keyBytes(`${keyText(key)}\0`)).toEqual(Buffer.concat([key, Buffer.of(0)]));
   });
