@@ -100,22 +100,21 @@ export class KeyOperations {
     checks: readonly TransactionRead[],
     addSteps: (transaction: EtcdTransaction, kept: ReadonlyMap<string, Kept>) => void,
   ): Promise<Committed | Aborted> {
+    const expected = new Map(
+      checks.flatMap(({ key, version }) => (version === null ? [] : [[key, version]])),
+    );
     for (let conflicts = 0; ; await backOff(call, ++conflicts)) {
       const transaction = new EtcdTransaction(this.#servers, call);
-      const unchecked = new Set(keeps);
-      for (const { key, version } of checks) {
-        if (version === null) continue;
-        transaction.expect(key, version);
-        unchecked.delete(key);
-      }
+      for (const [key, version] of expected) transaction.expect(key, version);
       const kept = keeps.map(async (key) => {
+        if (expected.get(key) === 0) return [key, { lease: undefined }] as const;
         const { found } = await readKey(this.#servers, call, key);
-        if (unchecked.has(key)) transaction.expectUnchanged(key, found);
+        if (!expected.has(key)) transaction.expectUnchanged(key, found);
         return [key, { lease: unlessExpired(found)?.lease }] as const;
       });
       addSteps(transaction, new Map(await Promise.all(kept)));
       const done = await transaction.commit();
-      if (done.why?.reason !== 'changed' || !unchecked.has(done.why.name)) return done;
+      if (done.why?.reason !== 'changed' || expected.has(done.why.name)) return done;
     }
   }
 
