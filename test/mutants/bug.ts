@@ -22,7 +22,7 @@ interface BugFile {
   readonly source: string;
   readonly consensus?: GeneratorOptions['consensus'];
   readonly firstSeed?: number;
-  readonly plan?: string;
+  readonly plan?: string | number;
   readonly test?: CatchingTest;
   readonly file: string;
   readonly replace: readonly string[];
@@ -39,8 +39,11 @@ export interface Bug {
   readonly consensus?: GeneratorOptions['consensus'];
   /** The pinned seed, which finds the bug. Default: 1. */
   readonly firstSeed?: number;
-  /** A plan in test/simulation/cluster/regressions, for a bug that generated plans almost never meet. */
-  readonly plan?: string;
+  /**
+   * For a bug that generated plans almost never meet: a plan in test/simulation/cluster/regressions, or the
+   * seed that generates one.
+   */
+  readonly plan?: string | number;
   /** The test that must fail, for code that no plan runs. It replaces `expect`. */
   readonly test?: CatchingTest;
   /** Relative to the root of the repository. */

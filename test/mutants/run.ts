@@ -48,6 +48,7 @@ const seedCount = positiveInteger('seeds', flags.seeds ?? usualSeeds);
 
 /** What the simulator generates to find the bug. */
 function optionsFor({ consensus, plan }: Bug): PlanOptions {
+  if (typeof plan === 'number') return { planSeed: String(plan) };
   if (plan !== undefined) return { planFile: `test/simulation/cluster/regressions/${plan}.json` };
   return consensus === undefined ? {} : { consensus };
 }

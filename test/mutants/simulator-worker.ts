@@ -15,6 +15,8 @@ import { simulate } from '../../src/simulation/cluster/simulator.ts';
 export interface PlanOptions extends GeneratorOptions {
   /** A file whose plan is run with each seed, instead of a generated plan. */
   readonly planFile?: string;
+  /** The same, for the plan that this seed generates. */
+  readonly planSeed?: string;
 }
 
 /** What the worker is asked to run. */
@@ -29,8 +31,8 @@ export interface SeedResult {
   readonly failure: Failure | null;
 }
 
-function createPlan(seed: string, { planFile, ...options }: PlanOptions): Plan {
-  if (planFile === undefined) return generateAnyPlan(seed, options);
+function createPlan(seed: string, { planFile, planSeed, ...options }: PlanOptions): Plan {
+  if (planFile === undefined) return { ...generateAnyPlan(planSeed ?? seed, options), seed };
   return { ...parsePlanFile(readFileSync(planFile, 'utf8'), planFile).plan, seed };
 }
 

@@ -29,7 +29,7 @@ import { type Reported, WatchOrder } from './watch-order.ts';
 const pollMs = 2500;
 /** How long the watch keeps retrying while a partition has no leader that responds. */
 const silenceMsMax = 15_000;
-/** The same, while a majority is reachable but has no leader. With slow disks, an election takes long. */
+/** The same, while a majority has no leader, or an overloaded one. With slow disks, both can last long. */
 const electionMsMax = 60_000;
 const retryMs = 50;
 /**
@@ -295,7 +295,7 @@ export class Watch implements Changes {
         return await this.#request(operation, undefined);
       } catch (error) {
         if (!(error instanceof DsysError) || this.#abort.signal.aborted) throw error;
-        if (error.details.reason === 'no-leader')
+        if (error.details.reason === 'no-leader' || error.code === 'overloaded')
           givesUpAt = Math.min(platform.nowMs() + silenceMsMax, startedAt + electionMsMax);
         // Only the leader knows the present. Another replica could present old changes as new.
         const mayBeElsewhere =
