@@ -101,7 +101,9 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
       expect.poll(Date.now, { timeout: 60_000, interval: 10 }).toBeGreaterThan(ms);
     await reach(deadline - 4000);
     await cluster.kill('leader');
-    await expect.poll(() => codeOf(db.put('elected', '', patient)), { timeout: 60_000 }).toBe('ok');
+    await expect
+      .poll(() => codeOf(db.put('elected', '', { timeoutMs: 2000 })), { timeout: 60_000 })
+      .toBe('ok');
     await db.del('elected', patient);
     await reach(deadline);
     // dsys nodes delete an expired value within a tick.
