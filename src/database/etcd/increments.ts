@@ -91,8 +91,8 @@ export class Increments {
         for (const { call } of sums.keys()) call.unresolved = 0;
         return false;
       }
-      // Only the last sum is ever stored. With its version, a conditional write that is based on an earlier sum
-      // would succeed. So those get the revision before, which the key can never have again.
+      // Only the last sum is ever stored. With its version, a conditional write that is based on an earlier
+      // sum would succeed. So those get the revision before, which the key can never have again.
       const earlier = versionAt(BigInt(done.version.index - 1));
       let left = sums.size;
       for (const [{ resolve }, number] of sums) {

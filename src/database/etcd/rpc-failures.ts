@@ -33,7 +33,7 @@ const refusals: readonly (readonly [RegExp, ErrorCode, string])[] = [
   [
     /too many operations/,
     'invalid-argument',
-    'use smaller transactions: etcd counts gets, puts and checks, and by default allows 128 of each kind together',
+    'use smaller transactions: etcd counts gets, puts and checks, and by default allows 128 of each kind',
   ],
   [/request is too large/, 'invalid-argument', 'use several smaller transactions'],
   [
