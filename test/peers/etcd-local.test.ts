@@ -214,6 +214,11 @@ test("locks and status show the leases and locks of etcd's own clients, and a ve
     expect(await succeed('dsys locks --timeout 1m')).toMatch(
       /^[0-9a-f]{14,16} +\S+ +scheduler\/[0-9a-f]+$/m,
     );
+    {
+      await using db = await connect({ home: lab.home });
+      await using _own = await db.lock('zebra', { ttlMs: 120_000 });
+      expect(await locks()).toMatchObject([{ name: 'scheduler' }, { name: 'zebra' }]);
+    }
     expect(await succeed('dsys status')).toMatch(
       /LOCKS +scheduler held by host-1, 1 waiting\nLEASES 2/,
     );

@@ -33,7 +33,7 @@ const refusals: readonly (readonly [RegExp, ErrorCode, string])[] = [
   [
     /too many operations/,
     'invalid-argument',
-    'use smaller transactions: etcd counts gets, puts and checks, and by default allows 128 of each kind',
+    'use smaller transactions: by default, etcd allows 128 gets, puts and deletes together, and 128 checks',
   ],
   [/request is too large/, 'invalid-argument', 'use several smaller transactions'],
   [

@@ -97,7 +97,7 @@ export class Statuses {
           this.#locks.list(call).catch(withoutPermission([])),
           listLeases(this.#servers, call).catch(withoutPermission(null)),
         ]);
-        const locks = [...own, ...(others?.locks ?? [])];
+        const locks = [...own, ...(others?.locks ?? [])].sort((a, b) => (a.name < b.name ? -1 : 1));
         const state = { kind, index: group.commitIndex, row: this.#controlRow(members), locks };
         return { ...state, ...(others && { leases: others.leases }) };
       }
