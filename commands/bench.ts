@@ -42,6 +42,10 @@ export default class Bench extends DsysCommand<typeof Bench> {
     keys: numberFlag({ description: 'number of keys', min: 1, max: 10_000_000 })({
       default: 10_000,
     }),
+    distribution: Flags.option({ options: ['uniform', 'zipf'] as const })({
+      default: 'uniform' as const,
+      description: 'how keys are chosen; zipf makes a few keys hot',
+    }),
     seed: Flags.string({ default: '1', description: 'seed for the choice of keys' }),
     levels: Flags.boolean({
       default: false,
@@ -52,11 +56,16 @@ export default class Bench extends DsysCommand<typeof Bench> {
   };
   static override examples = [
     '<%= config.bin %> bench --duration 5s',
+    '<%= config.bin %> bench --distribution zipf --keys 100',
     '<%= config.bin %> bench --levels --svg levels.svg',
   ];
 
   async execute({ flags, output }: Input<typeof Bench>): Promise<CommandResult> {
     const seconds = (flags.duration ?? 10_000) / 1000;
+    if (flags.levels && flags.distribution !== 'uniform') {
+      const message = `--levels uses its own keys, so it cannot use --distribution ${flags.distribution}`;
+      throw usageError(message, 'leave out one of the two flags');
+    }
     if (flags.levels) return benchLevels({ ...flags, seconds }, output);
     return benchOperation(flags, seconds, output);
   }
@@ -67,7 +76,7 @@ async function benchOperation(
   seconds: number,
   output: Output,
 ): Promise<CommandResult> {
-  const { op, clients, consistency, keys, seed } = flags;
+  const { op, clients, consistency, keys, distribution, seed } = flags;
   const plan = {
     op,
     clients,
@@ -75,6 +84,7 @@ async function benchOperation(
     consistency,
     valueBytes: flags['value-bytes'],
     keys,
+    distribution,
     seed,
   };
   const cluster = await openForWriting(flags.name, output);

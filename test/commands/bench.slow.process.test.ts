@@ -28,6 +28,18 @@ describe('bench', () => {
     expect(await keys()).toBe('bench/mine\n');
   });
 
+  it('reports the distribution of its keys', async () => {
+    const args = ['bench', '--distribution', 'zipf', '--duration', '1s', '--clients', '4'];
+    const { code, json } = await lab.json(args);
+    expect([code, json.at('distribution'), json.at('keysLeft')]).toEqual([0, 'zipf', 0]);
+  });
+
+  it('refuses to compare levels with skewed keys', async () => {
+    const { code, stderr } = await lab.run(['bench', '--levels', '--distribution', 'zipf']);
+    expect(code).toBe(64);
+    expect(stderr).toContain('--levels uses its own keys');
+  });
+
   it('prints its results when it is interrupted, and deletes its keys', async () => {
     const args = ['bench', '--duration', '600s', '--keys', '50', '--clients', '4', '--json'];
     const running = lab.start(args);

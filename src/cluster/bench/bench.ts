@@ -1,5 +1,5 @@
 // Closed-loop load from one process: `clients` operations are always in flight, over keys chosen
-// evenly at random. Failures and unknown outcomes are counted. The run uses keys of its own and
+// at random. Failures and unknown outcomes are counted. The run uses keys of its own and
 // deletes them at the end.
 
 import { randomBytes } from 'node:crypto';
@@ -7,6 +7,7 @@ import { seededRandom } from '../../core/model/random.ts';
 import type { Db } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
+import { chooseKey, type Distribution } from './key-distribution.ts';
 
 export interface BenchPlan {
   readonly op: 'put' | 'get';
@@ -16,6 +17,7 @@ export interface BenchPlan {
   readonly valueBytes: number;
   /** Number of distinct keys. */
   readonly keys: number;
+  readonly distribution: Distribution;
   readonly seed: string;
 }
 
@@ -181,11 +183,11 @@ class Load {
   }
 
   async #client(client: number, end: number): Promise<void> {
-    const { keys, seed } = this.#plan;
+    const { keys, distribution, seed } = this.#plan;
     const random = seededRandom(`${seed}/client-${client}`);
     for (let now = monotonicMs(); now < end; now = monotonicMs()) {
       if (this.#signal.aborted) return;
-      await this.#once(this.#keyOf(random.below(keys)), now);
+      await this.#once(this.#keyOf(chooseKey(distribution, keys, random)), now);
     }
   }
 
