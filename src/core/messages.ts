@@ -42,6 +42,8 @@ export interface Forward {
   readonly request: Request;
   /** The process that the request is meant for. Absent from a node that has not been upgraded yet. */
   readonly to?: NodeProcess;
+  /** Set if the client's id was at least `uncountedIdMin`, because the forwarded request has a new id. */
+  readonly isUncounted?: boolean;
 }
 
 /** Sent back by the node that executed the request. */

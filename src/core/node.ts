@@ -13,6 +13,7 @@ import { Confirmations } from './calls/confirmations.ts';
 import { ForwardArrivals, Forwarding } from './calls/forwarding.ts';
 import { Heaps } from './calls/heaps.ts';
 import { Holds } from './calls/holds.ts';
+import { Load } from './calls/load.ts';
 import { Reads, Turns } from './calls/reads.ts';
 import { Router } from './calls/router.ts';
 import { StatusQueries } from './calls/status-queries.ts';
@@ -73,6 +74,7 @@ function createParts(node: NodeOptions) {
     knownLeases: new KnownLeases(replicas, time),
     saver,
     heaps: new Heaps(liveness),
+    load: new Load(),
     holds,
     allReplicas,
     writes,
@@ -433,7 +435,8 @@ export class Node {
       }
       case 'forward': {
         if (!this.#forwardArrivals.admit(from, message.request.id, message.to)) return;
-        this.#router.onRequest({ kind: 'node', node: from }, message.request);
+        const { request, isUncounted } = message;
+        this.#router.onRequest({ kind: 'node', node: from, isUncounted }, request);
         return;
       }
       case 'confirm':

@@ -13,7 +13,7 @@ import type {
   TimelineHeader,
 } from './event.ts';
 import { fieldOf, type PublishedState, type StateEvent, type Topology } from './program-events.ts';
-import type { HealthEvent, MemberEvent, PartitionEvent } from './status-events.ts';
+import type { HealthEvent, LoadEvent, MemberEvent, PartitionEvent } from './status-events.ts';
 
 type Replica = Pick<RoleEvent, 'role' | 'term' | 'leader'>;
 
@@ -47,6 +47,8 @@ export class ClusterState {
   readonly members = new Map<string, MemberEvent>();
   /** By id, in ascending order. Empty if the cluster has no hash ring, or if nobody watched it. */
   readonly partitions = new Map<number, PartitionEvent>();
+  /** Null if the cluster has no hash ring, or if nobody watched it. */
+  load: LoadEvent | null = null;
   /** null: all nodes talk to each other. */
   topology: Topology | null = null;
   /** The most recently elected leader of each group, even if it no longer leads. */
@@ -85,6 +87,7 @@ export class ClusterState {
   shows(event: TimelineEvent): boolean {
     if (event.kind === 'gateway') return this.#showsGateway(event);
     if (event.kind === 'health') return saysTheSame(this.health, event);
+    if (event.kind === 'load') return saysTheSame(this.load, event);
     if (event.kind === 'member') return saysTheSame(this.members.get(event.name), event);
     if (event.kind === 'partition') return saysTheSame(this.partitions.get(event.id), event);
     if (!('node' in event) || event.node === null) return false;
@@ -116,6 +119,9 @@ export class ClusterState {
     switch (event.kind) {
       case 'health':
         this.health = event;
+        return;
+      case 'load':
+        this.load = event;
         return;
       case 'member':
         this.members.set(event.name, event);
@@ -175,6 +181,7 @@ export class ClusterState {
     copy.t = this.t;
     copy.gateway = this.gateway;
     copy.health = this.health;
+    copy.load = this.load;
     copy.topology = this.topology;
     for (const [name, member] of this.members) copy.members.set(name, member);
     for (const [id, partition] of this.partitions) copy.partitions.set(id, partition);
@@ -217,6 +224,16 @@ export class ClusterState {
   /** Sorted by name, node2 before node10. */
   get sortedNodes(): readonly ObservedNode[] {
     return [...this.nodes.values()].sort((a, b) => byNumber(a.name, b.name));
+  }
+
+  /** The nodes of each zone together. The zones are in the order of their first nodes. */
+  get nodesByZone(): readonly ObservedNode[] {
+    return [...Map.groupBy(this.sortedNodes, ({ name }) => this.zoneOf(name)).values()].flat();
+  }
+
+  /** Empty if the node has no zone, or if it is not known. */
+  zoneOf(node: string): string {
+    return this.members.get(node)?.labels.zone ?? '';
   }
 
   #onCondition({ node: name, condition }: ConditionEvent): void {
@@ -287,6 +304,7 @@ export function eventsOfState({
   faults,
   gateway,
   health,
+  load,
   members,
   partitions,
   topology,
@@ -301,6 +319,7 @@ export function eventsOfState({
     })),
     ...(gateway === null ? [] : [{ t, kind: 'gateway', ...gateway } as const]),
     ...(health === null ? [] : [{ ...health, t }]),
+    ...(load === null ? [] : [{ ...load, t }]),
     ...(topology === null ? [] : [{ ...topology, t, kind: 'topology' } as const]),
   ];
 }

@@ -180,6 +180,7 @@ const kinds: Readonly<Record<TimelineEvent['kind'], true>> = {
   health: true,
   member: true,
   partition: true,
+  load: true,
   role: true,
   election: true,
   link: true,

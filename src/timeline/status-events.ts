@@ -1,5 +1,5 @@
-// What `dsys status` says, as events: the health, the nodes, and where the data is. They exist only for the
-// time during which a running cluster was watched or recorded, and only when something has changed.
+// What `dsys status` says, as events: the health, the nodes, where the data is, and its load. They exist only
+// for the time during which a running cluster was watched or recorded, and only when something has changed.
 
 import type { Moment } from '../database/events/node-events.ts';
 import type { HealthReport } from '../database/status/health.ts';
@@ -47,4 +47,24 @@ export interface PartitionEvent extends Moment {
   readonly moves: readonly Move[];
 }
 
-export type StatusEvent = HealthEvent | MemberEvent | PartitionEvent;
+export interface PartitionLoad {
+  readonly id: number;
+  /** Requests per second, as is `writes`. */
+  readonly reads: number;
+  readonly writes: number;
+  /** Its share of the requests of all partitions, from 0 to 1. */
+  readonly share: number;
+}
+
+/** The requests between the last two statuses. Only clusters with a hash ring have these events. */
+export interface LoadEvent extends Moment {
+  readonly kind: 'load';
+  /** Requests per second in all partitions, or null if no node was observed. */
+  readonly total: number | null;
+  /** The few partitions with the most requests, in descending order. */
+  readonly hottest: readonly PartitionLoad[];
+  /** The running nodes whose requests are missing from these figures. */
+  readonly unobserved: readonly string[];
+}
+
+export type StatusEvent = HealthEvent | MemberEvent | PartitionEvent | LoadEvent;

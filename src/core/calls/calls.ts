@@ -33,7 +33,7 @@ import { withUnresolvedAttempts } from './effects.ts';
 /** Who receives the response: a client, or the node that forwarded the request. */
 export type Caller =
   | { readonly kind: 'client'; readonly connection: ConnectionId }
-  | { readonly kind: 'node'; readonly node: NodeId };
+  | { readonly kind: 'node'; readonly node: NodeId; readonly isUncounted?: boolean | undefined };
 
 /** The result of an applied entry. null: it was not a command. */
 type Outcome = ApplyResult | ControlResult | null;
@@ -225,6 +225,8 @@ export class Call {
   answered = false;
   /** True once the call has waited for another client, for example for a lock. */
   isPatient = false;
+  /** True once the call is part of the load. A write that a snapshot holds back is routed twice. */
+  isCounted = false;
   /** What the call waits for. Reset to null when it is answered, except for `raftEvents`. */
   waiting: Waiting | null = null;
 

@@ -12,7 +12,13 @@ import {
   type NodeProcess,
 } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
-import type { Refusal, Reply, Request, Result } from '../model/operation.ts';
+import {
+  type Refusal,
+  type Reply,
+  type Request,
+  type Result,
+  uncountedIdMin,
+} from '../model/operation.ts';
 import type { Reach } from '../model/refusal.ts';
 import { desiredRow } from '../placement/partition-table.ts';
 import type { Outbox } from '../replicas/durability.ts';
@@ -172,7 +178,8 @@ export class Forwarding {
     const request: Request = { ...call.request, id, timeoutMs, forward: false };
     const to = liveness.processOf(leader);
     assert(to !== null, 'a reachable peer has been up');
-    outbox.send(leader, { kind: 'forward', request, to });
+    const isUncounted = call.request.id >= uncountedIdMin;
+    outbox.send(leader, { kind: 'forward', request, to, ...(isUncounted && { isUncounted }) });
   }
 
   /**

@@ -36,6 +36,7 @@ import type { Call, Caller, Calls } from './calls.ts';
 import { type Forwarding, Route } from './forwarding.ts';
 import type { Heaps } from './heaps.ts';
 import type { Holds } from './holds.ts';
+import type { Load } from './load.ts';
 import { type Reads, readResult, scanResult, type Turns } from './reads.ts';
 import type { StatusQueries } from './status-queries.ts';
 import type { TentativeWrites } from './tentative-writes.ts';
@@ -55,6 +56,7 @@ interface RouterOptions {
   readonly turns: Turns;
   readonly heaps: Heaps;
   readonly holds: Holds;
+  readonly load: Load;
   readonly tentativeWrites: TentativeWrites;
   readonly forwarding: Forwarding;
   readonly status: StatusQueries;
@@ -125,9 +127,10 @@ export class Router {
     if (replica.machine.kind !== 'data') return false;
     const { partition } = replica.machine;
     const isAtOne = call.request.consistency === 'one';
-    if (operation.kind === 'scan' && operation.pin && isAtOne)
+    if (operation.kind === 'scan' && operation.pin && isAtOne) {
+      this.#options.load.count(call, replica.group);
       calls.answer(call, scanResult(operation, partition));
-    else if (operation.kind === 'unpin' && (isAtOne || replica.raft.isLeader)) {
+    } else if (operation.kind === 'unpin' && (isAtOne || replica.raft.isLeader)) {
       if (!operation.keepsKeys) partition.pins.drop(operation.name);
       calls.answer(call, { kind: 'unpinned' });
       holds.end(replica, operation.name);
@@ -168,6 +171,7 @@ export class Router {
     const { calls, holds, writes, reads, turns, administration, transactions, leases } =
       this.#options;
     const { session } = call.request;
+    this.#options.load.count(call, replica.group);
     if (isOf(operation, 'administration')) administration.start(call, operation, replica);
     else if (isOf(operation, 'lock')) leases.start(call, operation, replica);
     else if (isOf(operation, 'hand-in')) this.#handIn(call, replica, operation.write);
@@ -201,6 +205,7 @@ export class Router {
     const { session } = call.request;
     if (replica.machine.kind !== 'data') return;
     const { partition, journal } = replica.machine;
+    this.#options.load.count(call, replica.group);
     if (operation.kind === 'watch') {
       watches.start({ call, replica, partition, operation });
       return;

@@ -19,6 +19,7 @@ import type { Detector, Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
 import type { Leases } from './administration.ts';
 import type { Heaps } from './heaps.ts';
+import type { Load } from './load.ts';
 import { viewOfReplica } from './replica-query.ts';
 import type { TentativeWrites } from './tentative-writes.ts';
 import type { TransactionCalls } from './transaction-calls.ts';
@@ -31,6 +32,7 @@ export interface StatusQueriesOptions {
   readonly replicas: Replicas;
   readonly liveness: Liveness;
   readonly heaps: Heaps;
+  readonly load: Load;
   readonly detector: Detector;
   readonly tentativeWrites: TentativeWrites;
   readonly transactions: Pick<TransactionCalls, 'open'>;
@@ -86,6 +88,7 @@ export class StatusQueries {
       localHealth: detector.localHealth,
       transactions: this.#options.transactions.open,
       counters: this.#options.counters(),
+      requests: this.#options.load.counts,
       ...(this.#options.heaps.pressureOf(self) !== 'none' && { isFull: true }),
       ...(this.#options.time.aheadMs > 0 && { advance: this.#advance() }),
     };

@@ -53,6 +53,13 @@ export interface OpenTransaction {
   readonly ageMs: number;
 }
 
+/** The requests that a node has executed for one partition since it started. */
+export interface RequestCounts {
+  readonly group: GroupId;
+  readonly reads: number;
+  readonly writes: number;
+}
+
 export interface NodeStatus {
   readonly node: NodeId;
   readonly incarnation: Incarnation;
@@ -73,6 +80,8 @@ export interface NodeStatus {
   readonly pins?: number;
   /** Set while the node's heap is full, so that the cluster refuses to store more. */
   readonly isFull?: boolean;
+  /** By partition. Absent for PBFT, etcd, and versions that do not count requests. */
+  readonly requests?: readonly RequestCounts[];
   /** Only in a PBFT cluster. */
   readonly pbft?: PbftStatus;
   /** Only after the time of the cluster has jumped. */

@@ -317,6 +317,7 @@ const nodeStatus = struct<NodeStatus>({
   advance: optional(struct({ aheadMs: real, settled: list(group, groupsMax) })),
   pins: optional(count),
   isFull: optional(flag),
+  requests: optional(list(struct({ group, reads: count, writes: count }), groupsMax)),
 });
 
 const topology = struct<Topology>({

@@ -159,7 +159,14 @@ const confirmation = { round: count, groups, terms: list(term, listMax) };
 export const peerMessage = union<PeerMessage>({
   group: [1, { group, message: raftMessage }],
   alive: [2, { wallMs: optional(real), pressure: optional(word({ full: 1, critical: 2 })) }],
-  forward: [3, { request, to: optional(struct<NodeProcess>({ storageId, incarnation })) }],
+  forward: [
+    3,
+    {
+      request,
+      to: optional(struct<NodeProcess>({ storageId, incarnation })),
+      isUncounted: optional(flag),
+    },
+  ],
   forwarded: [4, { reply }],
   'propose-merge': [5, { group, writes: list(tentativeWrite, limits.journalWritesMax) }],
   'propose-watermark': [6, { group, incarnation, index }],

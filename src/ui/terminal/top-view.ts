@@ -1,4 +1,5 @@
-// The screen of `dsys top`: nodes with their throughput, active faults, and the latest events.
+// The screen of `dsys top`: nodes with their throughput, active faults, the hottest partitions, and
+// the latest events.
 
 import type { RateEvent, Role } from '../../database/events/node-events.ts';
 import type { Health } from '../../database/status/health.ts';
@@ -7,7 +8,14 @@ import { wrapWords } from '../../foundation/wrapping.ts';
 import { ClusterState, type ObservedNode } from '../../timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { EventFormatter, type EventLine } from '../../timeline/format-event.ts';
-import { healthText, type Palette, sparkline } from './text.ts';
+import {
+  describeLoad,
+  formatRate,
+  formatShare,
+  type HotPartition,
+  hotPartitions,
+} from '../../timeline/load.ts';
+import { bar, healthText, type Palette, sparkline } from './text.ts';
 
 export interface TopScreen {
   readonly columns: number;
@@ -38,6 +46,8 @@ const secondMs = 1000;
  */
 const delayMs = 500;
 const faultsShown = 3;
+/** The hottest partitions leave this many rows for the latest events. */
+const eventRowsMin = 3;
 
 export class TopView {
   readonly #clusterState = new ClusterState();
@@ -60,6 +70,10 @@ export class TopView {
     return this.#clusterState.health?.health ?? null;
   }
 
+  get hotPartitions(): readonly HotPartition[] {
+    return hotPartitions(this.#clusterState);
+  }
+
   nodes(now: number): readonly NodeSummary[] {
     return this.#clusterState.sortedNodes.map((node) => this.#summaryOf(node, now));
   }
@@ -77,6 +91,7 @@ export class TopView {
       ...shown.map((text, at) => `${at === 0 ? 'FAULTS' : '      '} ${text}`.slice(0, columns)),
       '',
     ].slice(0, rows - 1);
+    above.push(...this.#loadLines(rows - above.length - 1 - eventRowsMin, columns));
     const room = rows - above.length - 1;
     const latest = room > 0 ? this.#lines.slice(-room) : [];
     return [
@@ -130,6 +145,25 @@ export class TopView {
       }),
       ...(hidden > 0 ? [`… ${count(hidden, 'more node')}`] : []),
     ];
+  }
+
+  /** At most `rows` lines, and none if no request was observed. */
+  #loadLines(rows: number, columns: number): readonly string[] {
+    const { load } = this.#clusterState;
+    const note = load !== null && load.unobserved.length > 0 ? [describeLoad(load)] : [];
+    const shown = this.hotPartitions.slice(0, Math.max(0, rows - 2 - note.length));
+    if (shown.length === 0) return [];
+    const name = Math.min(16, Math.max(6, ...shown.map(({ leader }) => leader?.length ?? 0)));
+    const lines = shown.map(({ id, leader, reads, writes, share }) =>
+      [
+        String(id).padEnd(15) + cutToWidth(leader ?? '-', name).padEnd(name),
+        formatRate(reads).padStart(9),
+        formatRate(writes).padStart(10),
+        `${formatShare(share).padStart(8)}  ${bar(share, 1, 20)}`,
+      ].join(''),
+    );
+    const heading = `HOT PARTITION  ${'LEADER'.padEnd(name)}  READS/S  WRITES/S   SHARE`;
+    return [heading, ...lines, ...note, ''].map((line) => line.slice(0, columns));
   }
 
   #gatewayLines(): readonly string[] {

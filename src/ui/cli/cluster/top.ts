@@ -37,7 +37,7 @@ export async function showTop(cluster: Cluster, output: Output): Promise<Command
         if (isScreen) draw(view, { columns, rows, now, palette });
         else
           output.item(
-            { health: view.health, nodes: view.nodes(now) },
+            { health: view.health, nodes: view.nodes(now), hotPartitions: view.hotPartitions },
             plainLines(view, now, palette).join('\n'),
           );
       }

@@ -16,6 +16,7 @@ import { useMemo, useState } from '../preact.ts';
 import { hashText, partitionOfKey } from '../state/key-partition.ts';
 import type { State } from '../state/shown-state.ts';
 import { HashRing, positionOf } from './hash-ring.tsx';
+import { HotPartitions } from './hot-partitions.tsx';
 import { ReplicaGrid } from './replica-grid.tsx';
 import { shownKey } from './replicas.tsx';
 
@@ -39,10 +40,10 @@ export function Data({ state, clusterState }: DataProps) {
     members,
     clusterState.sortedNodes.map(({ condition }) => condition),
   ]);
+  const onPick = (picked: number): void => setPick({ id: picked, key: state.key });
   // The page is drawn in every frame, but the placement changes at most once a second.
   const content = useMemo(() => {
     const ring = Ring.of(members, hashText);
-    const onPick = (picked: number): void => setPick({ id: picked, key: state.key });
     const shared = { clusterState, partitions, current, selected: state.selected, onPick };
     const moves = describeMoves(partitions);
     return (
@@ -69,19 +70,21 @@ export function Data({ state, clusterState }: DataProps) {
           </button>
         </p>
       )}
+      <HotPartitions clusterState={clusterState} current={id} onPick={onPick} />
     </section>
   );
 }
 
-/** Sorted by zone and name. A node that is joining may hold replicas before it is listed as a member. */
+/** In the order of `nodesByZone`. A joining node may hold replicas before it is listed as a member. */
 function ringMembers({ members, partitions }: ClusterState): readonly RingMember[] {
   const holders = [...partitions.values()].flatMap(({ voters, nonVoters }) => [
     ...voters,
     ...nonVoters,
   ]);
-  return [...new Set([...members.keys(), ...holders])]
-    .map((node) => ({ node: node as NodeId, zone: members.get(node)?.labels.zone ?? '' }))
-    .sort((a, b) => byNumber(a.zone, b.zone) || byNumber(a.node, b.node));
+  const all = [...new Set([...members.keys(), ...holders])]
+    .sort(byNumber)
+    .map((node) => ({ node: node as NodeId, zone: members.get(node)?.labels.zone ?? '' }));
+  return [...Map.groupBy(all, ({ zone }) => zone).values()].flat();
 }
 
 function KeyRoute(
