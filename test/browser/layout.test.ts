@@ -8,7 +8,7 @@ import { launch } from '../../bench/lib/chromium.ts';
 import { openViewer } from '../../src/ui/viewer/server.ts';
 import { openPage } from './chromium.ts';
 import { FakeCluster } from './fake-cluster.ts';
-import { liveTimeline } from './timelines.ts';
+import { liveTimeline, withZonesAndLoad } from './timelines.ts';
 
 let browser: Browser;
 
@@ -65,36 +65,54 @@ const screens = [
 /** The number of nodes on each side. */
 const splits = [[1], [3], [1, 2], [9], [4, 5], [1, 8], [3, 3, 3]];
 const largeSplits = [[30], [14, 16], [1, 29], [10, 10, 10]];
+const regions = ['us', 'eu', 'ap'];
 const cases = [
   ...[...splits, ...largeSplits].map((counts) => ({ counts, prefix: 'node' })),
   { counts: [1, 2], prefix: 'orders-europe-west-' },
   { counts: [4, 5], prefix: 'orders-europe-west-' },
+].map((each) => ({ ...each, zones: [] as string[] }));
+const casesWithZones = [
+  ...[[3], [9], [1, 2], [30]].map((counts) => ({ counts, prefix: 'node', zones: regions })),
+  { counts: [3, 6], prefix: 'node', zones: regions.flatMap((zone) => [zone, zone, zone]) },
+  { counts: [5], prefix: 'node', zones: ['<u>eu-west</u>', 'us'] },
 ];
 
-it.each(cases)('nothing overlaps with $counts nodes named $prefix', async ({ counts, prefix }) => {
-  let total = 0;
-  const sides = counts.map((length) => Array.from({ length }, () => `${prefix}${++total}`));
-  const viewer = await openViewer({ source: new FakeCluster(liveTimeline(sides)), port: null });
-  onTestFinished(() => viewer.close());
-  const { page, errors } = await openPage(browser, viewer.address);
-  onTestFinished(() => page.context().close());
-  // On a phone, the picture of a large cluster scrolls.
-  const fitting = screens.filter(({ width }) => width > 390 || total <= 9);
-  const name = `${prefix}${counts.join('+')}`;
-  await page.locator('.chart').first().waitFor();
-  await page.getByLabel('Moment').fill('39000');
-  await measure(page, name, fitting.slice(0, 1));
-  await page.locator('.picture button').first().press('Enter');
-  if (counts.length > 1) await page.locator('.picture .belief.dead').first().waitFor();
-  await measure(page, `${name}-selected`, fitting);
-  await page.getByRole('tab', { name: 'Keys' }).press('Enter');
-  await page.locator('.replica').first().waitFor();
-  await measure(page, `${name}-keys`, fitting.slice(0, 1));
-  await page.keyboard.press('d');
-  await page.locator('.hash-ring').waitFor();
-  await measure(page, `${name}-data`, screens.slice(0, 2));
-  expect(errors).toEqual([]);
-});
+it.each([...cases, ...casesWithZones])(
+  'nothing overlaps with $counts nodes named $prefix in the zones $zones',
+  async (given) => {
+    const { counts, prefix, zones } = given;
+    let total = 0;
+    const sides = counts.map((length) => Array.from({ length }, () => `${prefix}${++total}`));
+    const timeline = liveTimeline(sides);
+    const events = zones.length > 0 ? withZonesAndLoad(timeline, zones) : timeline;
+    const viewer = await openViewer({ source: new FakeCluster(events), port: null });
+    onTestFinished(() => viewer.close());
+    const { page, errors } = await openPage(browser, viewer.address);
+    onTestFinished(() => page.context().close());
+    // On a phone, the picture of a large cluster scrolls.
+    const fitting = screens.filter(({ width }) => width > 390 || total <= 9);
+    const name = `${prefix}${counts.join('+')}-${zones.length}`;
+    await page.locator('.chart').first().waitFor();
+    await page.getByLabel('Moment').fill('39000');
+    await measure(page, name, fitting.slice(0, 1));
+    const captions = new Set(await page.locator('.zone').allTextContents());
+    expect(captions).toEqual(new Set(zones.map((zone) => `zone ${zone}`)));
+    await page.locator('.picture button').first().press('Enter');
+    if (counts.length > 1) await page.locator('.picture .belief.dead').first().waitFor();
+    await measure(page, `${name}-selected`, fitting);
+    await page.getByRole('tab', { name: 'Keys' }).press('Enter');
+    await page.locator('.replica').first().waitFor();
+    await measure(page, `${name}-keys`, fitting.slice(0, 1));
+    await page.keyboard.press('d');
+    await page.locator('.hash-ring').waitFor();
+    await measure(page, `${name}-data`, screens.slice(0, 2));
+    if (zones.length > 0) {
+      await page.getByRole('button', { name: /^Partition 62 .* 20.0% 12,345 reads/ }).click();
+      await page.locator('.route').getByText('selected partition 62').waitFor();
+    } else expect(await page.locator('.hot').count()).toBe(0);
+    expect(errors).toEqual([]);
+  },
+);
 
 async function measure(page: Page, name: string, shown: (typeof screens)[number][]): Promise<void> {
   for (const { colorScheme, ...viewport } of shown) {

@@ -185,6 +185,26 @@ export function liveTimeline(sides: readonly (readonly string[])[]): readonly Ti
   return [...events, ...statusAt(38_000, sides)].sort((a, b) => a.t - b.t);
 }
 
+/** Puts the nodes into the zones in turn, and adds a heavy load. */
+export function withZonesAndLoad(
+  events: readonly TimelineEvent[],
+  zones: readonly string[],
+): readonly TimelineEvent[] {
+  const t = 38_000;
+  const members = clusterStateAt(events, t).sortedNodes.map(({ name }, at): TimelineEvent => {
+    const labels = { zone: zones[at % zones.length] ?? '' };
+    return { t, kind: 'member', name, address: '', labels, keys: 0, lag: 0 };
+  });
+  const hottest = [60, 61, 62, 63, 64].map((id) => ({
+    id,
+    reads: 12_345,
+    writes: 6789,
+    share: 0.2,
+  }));
+  const load = { t, kind: 'load', total: 95_670, hottest, unobserved: ['node2'] } as const;
+  return [...events, ...members, load].sort((a, b) => a.t - b.t);
+}
+
 function statusAt(t: number, sides: readonly (readonly string[])[]): readonly TimelineEvent[] {
   const names = sides.flat();
   const partitions = Array.from({ length: 64 }, (_, at): TimelineEvent => {

@@ -114,13 +114,14 @@ function draw(now: number, elapsed: number): void {
 
 let known: { readonly key: string; readonly layout: Layout } | null = null;
 
-/** Returns the layout, which is recomputed only when the nodes, the cuts or the size have changed. */
+/** Returns the layout, which is recomputed only when the nodes, zones, cuts or size have changed. */
 function layoutFor(clusterState: ClusterState): Layout {
-  const { sortedNodes, faults, topology } = clusterState;
-  const nodes = sortedNodes.map(({ name }) => name);
+  const { nodesByZone, faults, topology } = clusterState;
+  const nodes = nodesByZone.map(({ name }) => name);
+  const zones = nodes.map((node) => clusterState.zoneOf(node));
   const cuts = [...faults.values()].flatMap((fault) => fault.cuts);
   const visible = { width: Math.floor(size.width), height: Math.floor(size.height) };
-  const scene = { nodes, cuts, size: visible };
+  const scene = { nodes, zones, cuts, size: visible };
   const key = JSON.stringify([scene, topology?.shape]);
   if (known?.key !== key) known = { key, layout: layoutOf({ ...scene, topology }) };
   return known.layout;

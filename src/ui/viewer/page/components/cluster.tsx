@@ -1,4 +1,4 @@
-// The cluster as a picture: nodes, links, messages, and the sides of a split.
+// The cluster as a picture: nodes, links, messages, zones, and the sides of a split.
 
 import type { MessageEvent } from '../../../../database/events/node-events.ts';
 import type { ClusterState, ObservedNode } from '../../../../timeline/cluster-state.ts';
@@ -30,6 +30,7 @@ export function Cluster(props: ClusterProps) {
   const stateOf = linkStates(clusterState);
   return (
     <div class={`scene ${layout.cell.kind}`} style={inPixels({ ...layout.size })}>
+      {layout.zones.length > 0 && <Zones {...props} />}
       <svg {...layout.size} aria-hidden="true">
         <Links {...props} stateOf={stateOf} />
         <Dots
@@ -39,7 +40,7 @@ export function Cluster(props: ClusterProps) {
       </svg>
       {layout.sides.length > 1 && <Sides {...props} />}
       <ul aria-label="Nodes">
-        {clusterState.sortedNodes.map((node) => (
+        {clusterState.nodesByZone.map((node) => (
           <NodeMark key={node.name} {...props} node={node} />
         ))}
       </ul>
@@ -49,6 +50,21 @@ export function Cluster(props: ClusterProps) {
 
 function inPixels(lengths: Readonly<Record<string, number>>): Record<string, string> {
   return Object.fromEntries(Object.entries(lengths).map(([name, value]) => [name, `${value}px`]));
+}
+
+/** An area behind the nodes of each zone. A zone that a split divides has one on each side. */
+function Zones({ layout: { zones } }: ClusterProps) {
+  return (
+    <ul aria-label="Zones">
+      {zones.map(({ name, nodes, box: { x, y, ...size } }) => (
+        <li key={nodes[0]} class="zone" style={inPixels({ left: x, top: y, ...size })}>
+          <span
+            title={`zone ${visible(name)}: ${nodes.join(', ')}`}
+          >{`zone ${visible(name)}`}</span>
+        </li>
+      ))}
+    </ul>
+  );
 }
 
 /** A frame and a sentence for each side of a split. */
@@ -189,7 +205,10 @@ function NodeMark(props: NodeProps) {
   const isNamedInside = isEmpty && name.length <= (cell.kind === 'large' ? 4 : 3);
   const unit = cell.kind === 'large' ? clusterState.words.term : null;
   return (
-    <li class={`node ${role} ${condition}`} style={{ translate: `${place.x}px ${place.y}px` }}>
+    <li
+      class={`node ${role} ${condition}${clusterState.zoneOf(name) === '' ? '' : ' in-zone'}`}
+      style={{ translate: `${place.x}px ${place.y}px` }}
+    >
       <button
         type="button"
         title={description}

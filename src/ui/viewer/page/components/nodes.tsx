@@ -88,7 +88,7 @@ function cellsOf(node: ObservedNode, clusterState: ClusterState): Readonly<Recor
 const numberFormat = new Intl.NumberFormat('en');
 
 function NodeTable({ state, clusterState }: Omit<NodesProps, 'run'>) {
-  const rows = clusterState.sortedNodes.map((node) => ({
+  const rows = clusterState.nodesByZone.map((node) => ({
     ...node,
     cells: cellsOf(node, clusterState),
   }));
@@ -243,7 +243,7 @@ const signs = { alive: '✓', suspect: '?', dead: '✕', left: '–', unknown: '
 
 function Beliefs(props: { readonly clusterState: ClusterState; readonly selected: string | null }) {
   const { clusterState, selected } = props;
-  const nodes = clusterState.sortedNodes;
+  const nodes = clusterState.nodesByZone;
   return (
     <div class="matrix">
       <table>

@@ -1,5 +1,5 @@
 // Where the nodes stand: on a ring, or, while a split separates them, on one ring for each side. Nodes that
-// were given a topology keep their places in it.
+// were given a topology keep their places in it. With zones, the ring consists of a frame for each zone.
 //
 // Each node has a cell for its circle and its label, and cells never overlap. If they do not fit, the layout
 // uses smaller cells, then rows instead of rings, and finally a larger picture that scrolls.
@@ -25,6 +25,8 @@ export interface Scene {
   readonly nodes: readonly string[];
   readonly cuts: readonly Link[];
   readonly topology: Topology | null;
+  /** The zone of each node, in the order of `nodes`. It is empty for a node without a zone. */
+  readonly zones?: readonly string[];
   /** The visible area, in pixels. */
   readonly size: Size;
 }
@@ -33,6 +35,11 @@ export interface Scene {
 interface Side {
   readonly nodes: readonly string[];
   readonly box: Box;
+}
+
+/** The nodes of one zone on one side. */
+interface Zone extends Side {
+  readonly name: string;
 }
 
 /** The room for one node. It does not depend on roles, so that nodes do not move during an election. */
@@ -49,12 +56,29 @@ export interface Layout {
   /** The nodes whose label is above the circle, because their links lead downward. */
   readonly labeledAbove: ReadonlySet<string>;
   readonly sides: readonly Side[];
+  readonly zones: readonly Zone[];
   readonly cell: Cell;
   readonly size: Size;
 }
 
 /** Returns the position of one of `count` nodes, in any unit. The shape is then scaled to its room. */
 type Shape = (at: number, count: number, columnsMax: number) => Point;
+
+/** One attempt to fit the nodes: the size of their cells, and the shapes to try. */
+interface Choice {
+  readonly cell: Cell;
+  readonly shapes: readonly Shape[];
+}
+
+/** The room for a node or a zone. `spacing` limits how much each one adds to the size of the shape. */
+type Slot = Size & { readonly spacing?: number };
+type Center = Point & { readonly isLabeledAbove: boolean };
+
+/** Where the cells of one side are. */
+interface Arrangement {
+  readonly cells: readonly (Center & { readonly node: string })[];
+  readonly zones: readonly Zone[];
+}
 
 const large: Cell = { kind: 'large', radius: 32, width: 156, height: 102, letterWidth: 9.5 };
 const medium: Cell = { kind: 'medium', radius: 21, width: 112, height: 75, letterWidth: 8.2 };
@@ -63,8 +87,10 @@ const nameLengthMax = 24;
 /** The space on both sides of a frame. */
 const margin = 8;
 const captionLineHeight = 15;
+const captionLetterWidth = 8;
 
-export function layoutOf({ nodes, cuts, topology, size }: Scene): Layout {
+export function layoutOf({ nodes, cuts, topology, zones = [], size }: Scene): Layout {
+  const zoneOf = (node: string): string => zones[nodes.indexOf(node)] ?? '';
   const nameLength = Math.min(nameLengthMax, Math.max(0, ...nodes.map(({ length }) => length)));
   const cells = [large, medium, small].map((cell) => {
     // The nodes of a broadcast test lead no partitions, so their labels are shorter.
@@ -90,7 +116,7 @@ export function layoutOf({ nodes, cuts, topology, size }: Scene): Layout {
     ]) {
       const sides = divide(grown, groups);
       for (const choice of choices) {
-        const placed = placeNodes(sides, nameLength, choice);
+        const placed = placeNodes(sides, nameLength, choice, zoneOf);
         if (placed !== null) return { ...placed, sides, cell: choice.cell, size: grown };
       }
     }
@@ -121,36 +147,126 @@ function inset({ x, y, width, height }: Box, top: number): Box {
 function placeNodes(
   sides: readonly Side[],
   nameLength: number,
-  { cell, shapes }: { readonly cell: Cell; readonly shapes: readonly Shape[] },
-): Pick<Layout, 'places' | 'labeledAbove'> | null {
+  choice: Choice,
+  zoneOf: (node: string) => string,
+): Pick<Layout, 'places' | 'labeledAbove' | 'zones'> | null {
+  const { cell } = choice;
+  const zones: Zone[] = [];
   const places = new Map<string, Point>();
   const labeledAbove = new Set<string>();
   for (const { nodes, box } of sides) {
     // Leave room for the longest caption. Wrapping leaves the end of each line empty.
     const lines = Math.ceil((6.4 * (90 + nameLength)) / Math.max(40, box.width - 45));
     const room = inset(box, margin + (sides.length > 1 ? lines * captionLineHeight : 0));
-    if (room.width < cell.width || room.height < cell.height) return null;
-    const centersIn = (shape: Shape) => cellCenters(shape, nodes.length, room, cell);
-    const shape = shapes.find((each) => areApart(centersIn(each), cell));
-    if (shape === undefined) return null;
-    const isRing = shape === onCircle || shape === onTwoArcs;
+    const arranged = nodes.some((node) => zoneOf(node) !== '')
+      ? arrangeZones(Map.groupBy(nodes, zoneOf), room, choice)
+      : arrangeNodes(nodes, room, choice);
+    if (arranged === null) return null;
     const offset = cell.height / 2 - cell.radius - 1;
-    centersIn(shape).forEach(({ x, y }, at) => {
-      const node = nodes[at] ?? '';
-      const isAbove = isRing && y < room.y + (room.height - cell.height) / 2;
-      if (isAbove) labeledAbove.add(node);
-      places.set(node, { x, y: y + (isAbove ? offset : -offset) });
-    });
+    for (const { node, x, y, isLabeledAbove } of arranged.cells) {
+      if (isLabeledAbove) labeledAbove.add(node);
+      places.set(node, { x, y: y + (isLabeledAbove ? offset : -offset) });
+    }
+    zones.push(...arranged.zones);
   }
-  return { places, labeledAbove };
+  return { places, labeledAbove, zones };
 }
 
-function cellCenters(shape: Shape, count: number, room: Box, cell: Cell): readonly Point[] {
+function arrangeNodes(
+  nodes: readonly string[],
+  room: Box,
+  { cell, shapes }: Choice,
+): Arrangement | null {
+  const centers = fitShape(shapes, nodes.length, room, cell);
+  if (centers === null) return null;
+  return { cells: centers.map((center, at) => ({ ...center, node: nodes[at] ?? '' })), zones: [] };
+}
+
+/**
+ * Gives each zone a frame of the same size, and places the frames as if they were nodes. Inside a frame, the
+ * nodes form a square if possible, because in a line their links would hide each other.
+ */
+function arrangeZones(
+  byZone: ReadonlyMap<string, readonly string[]>,
+  room: Box,
+  { cell, shapes }: Choice,
+): Arrangement | null {
+  const groups = [...byZone];
+  const most = Math.max(...groups.map(([, nodes]) => nodes.length));
+  const captionLength = Math.max(...groups.map(([name]) => `zone ${name}`.length));
+  const captionWidth = Math.min(nameLengthMax, captionLength) * captionLetterWidth + margin;
+  const square = Math.ceil(Math.sqrt(most));
+  const others = shapes.includes(inRows) ? Array.from({ length: most }, (_, at) => most - at) : [];
+  for (const columns of [square, ...others]) {
+    const width = Math.max(columns * cell.width, captionWidth) + margin;
+    const height = Math.ceil(most / columns) * cell.height + captionLineHeight + 2 * margin;
+    const outer = {
+      width: width + margin,
+      height: height + margin,
+      spacing: Math.max(width, height),
+    };
+    const centers = fitShape(shapes, groups.length, room, outer);
+    if (centers === null) continue;
+    const framed = centers.map(({ x, y, isLabeledAbove }, at) => {
+      const [name, nodes] = groups[at] ?? ['', []];
+      const box = { x: x - width / 2, y: y - height / 2, width, height };
+      const middle = { x, y: y + captionLineHeight / 2, isLabeledAbove };
+      return { zone: { name, nodes, box }, cells: fillFrame(nodes, middle, columns, cell) };
+    });
+    return {
+      cells: framed.flatMap(({ cells }) => cells),
+      zones: framed.map(({ zone }) => zone).filter(({ name }) => name !== ''),
+    };
+  }
+  return null;
+}
+
+/** Puts the nodes in centered rows. The first row is the short one, so three nodes form a triangle. */
+function fillFrame(
+  nodes: readonly string[],
+  middle: Center,
+  columns: number,
+  cell: Cell,
+): Arrangement['cells'] {
+  const rows = Math.ceil(nodes.length / columns);
+  const gaps = rows * columns - nodes.length;
+  return nodes.map((node, at) => {
+    const row = Math.floor((at + gaps) / columns);
+    const column = row === 0 ? at + gaps / 2 : (at + gaps) % columns;
+    return {
+      node,
+      x: middle.x + (column - (columns - 1) / 2) * cell.width,
+      y: middle.y + (row - (rows - 1) / 2) * cell.height,
+      isLabeledAbove: rows === 1 ? middle.isLabeledAbove : row === 0,
+    };
+  });
+}
+
+/** Returns the centers of the cells in the first shape that keeps them apart, or null if there is none. */
+function fitShape(
+  shapes: readonly Shape[],
+  count: number,
+  room: Box,
+  cell: Slot,
+): readonly Center[] | null {
+  if (room.width < cell.width || room.height < cell.height) return null;
+  const shape = shapes.find((each) => areApart(cellCenters(each, count, room, cell), cell));
+  if (shape === undefined) return null;
+  const isRing = shape === onCircle || shape === onTwoArcs;
+  return cellCenters(shape, count, room, cell).map(({ x, y }) => ({
+    x,
+    y,
+    isLabeledAbove: isRing && y < room.y + (room.height - cell.height) / 2,
+  }));
+}
+
+function cellCenters(shape: Shape, count: number, room: Box, cell: Slot): readonly Point[] {
+  const { spacing = large.width } = cell;
   const columnsMax = Math.floor(room.width / cell.width);
   const shares = Array.from({ length: count }, (_, at) => shape(at, count, columnsMax));
   // A few nodes stay close together, even in a large window.
-  const width = Math.min(room.width - cell.width, count * large.width);
-  const height = Math.min(room.height - cell.height, count * large.width);
+  const width = Math.min(room.width - cell.width, count * spacing);
+  const height = Math.min(room.height - cell.height, count * spacing);
   const xs = spread(shares, 'x', width);
   const ys = spread(shares, 'y', height);
   return xs.map((x, at) => ({
