@@ -411,6 +411,8 @@ stage_load() {
   bench harness/proxy --rounds 2 --seconds 0.1
   bench database/elastic
   bench database/resize --keys 1 --rounds 1
+  bench database/grow --keys 10000 --rounds 1
+  bench database/regions --seconds 2
   bench database/rolling
   bench database/snapshots
 }

@@ -26,6 +26,8 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['elastic', ['database/elastic']],
   ['resize', ['database/resize']],
   ['resize-1', ['database/resize', '--keys', '1']],
+  ['grow', ['database/grow']],
+  ['regions', ['database/regions']],
   ['snapshots', ['database/snapshots']],
   ['rates', ['database/rates']],
   ['rolling', ['database/rolling']],

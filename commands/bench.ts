@@ -2,6 +2,7 @@
 
 import { kindOf, openStore } from '../src/cluster/cluster.ts';
 import { withConnection } from '../src/cluster/connection.ts';
+import { viaOf } from '../src/cluster/faults/target.ts';
 import { expectCapability } from '../src/database/client/capabilities.ts';
 import { writeFileWhole } from '../src/foundation/atomic-files.ts';
 import { exitCodes, usageError } from '../src/foundation/errors.ts';
@@ -14,6 +15,7 @@ import {
   consistencyFlag,
   numberFlag,
   timeFlag,
+  viaFlag,
 } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult, Output } from '../src/ui/cli/output.ts';
@@ -28,14 +30,17 @@ export default class Bench extends DsysCommand<typeof Bench> {
       default: 'put' as const,
       description: 'operation to measure',
     }),
-    clients: numberFlag({ description: 'operations in flight', min: 1, max: 100_000 })({
-      default: 64,
-    }),
+    clients: numberFlag({
+      description: 'operations in flight (default 64; with --levels 32, and with --via too 4)',
+      min: 1,
+      max: 100_000,
+    })(),
     duration: timeFlag({
       description: 'how long it runs (default 10s)',
       parse: async (text) => durationOf(text),
     }),
     consistency: consistencyFlag(),
+    via: viaFlag,
     'value-bytes': numberFlag({ description: 'bytes per value', min: 0, max: 1 << 20 })({
       default: 100,
     }),
@@ -58,6 +63,7 @@ export default class Bench extends DsysCommand<typeof Bench> {
     '<%= config.bin %> bench --duration 5s',
     '<%= config.bin %> bench --distribution zipf --keys 100',
     '<%= config.bin %> bench --levels --svg levels.svg',
+    '<%= config.bin %> bench --levels --via zone=eu',
   ];
 
   async execute({ flags, output }: Input<typeof Bench>): Promise<CommandResult> {
@@ -76,8 +82,10 @@ async function benchOperation(
   seconds: number,
   output: Output,
 ): Promise<CommandResult> {
-  const { op, clients, consistency, keys, distribution, seed } = flags;
+  const { op, clients = 64, consistency, keys, distribution, seed } = flags;
+  const cluster = await openForWriting(flags.name, output);
   const plan = {
+    ...viaOf(flags, cluster),
     op,
     clients,
     seconds,
@@ -87,7 +95,6 @@ async function benchOperation(
     distribution,
     seed,
   };
-  const cluster = await openForWriting(flags.name, output);
   expectCapability(kindOf(cluster), 'store');
   const { runBench, uniquePrefix } = await import('../src/cluster/bench/bench.ts');
   const prefix = uniquePrefix('bench');
@@ -115,19 +122,27 @@ function durationOf(text: string): number {
  * the speed of this client process instead of the cluster.
  */
 const clientsMax = 32;
+/** More clients would wait for each other at their node, which hides what the distance costs. */
+const clientsOfOneNode = 4;
 
 async function benchLevels(
   flags: {
     readonly name: string | undefined;
-    readonly clients: number;
+    readonly clients: number | undefined;
     readonly seconds: number;
+    readonly via: string | undefined;
     readonly svg: string | undefined;
   },
   output: Output,
 ): Promise<CommandResult> {
   const cluster = await openStore(flags.name);
   const { compareLevels } = await import('../src/cluster/bench/consistency-levels.ts');
-  const plan = { clients: Math.min(clientsMax, flags.clients), seconds: flags.seconds };
+  const { clients = flags.via === undefined ? clientsMax : clientsOfOneNode } = flags;
+  const plan = {
+    clients: Math.min(clientsMax, clients),
+    seconds: flags.seconds,
+    ...viaOf(flags, cluster),
+  };
   const progress = await output.phases();
   const results = await interruptible((signal) =>
     compareLevels(cluster, plan, { signal, progress }).finally(() => progress.stop()),

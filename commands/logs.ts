@@ -1,10 +1,9 @@
 // `dsys logs [NODE…] [-f]`: shows the logs of the nodes, merged by time.
 
 import { openCluster } from '../src/cluster/cluster.ts';
-import { expectNode } from '../src/cluster/faults/target.ts';
+import { expectNodes, nodeSetsOf } from '../src/cluster/faults/target.ts';
 import { gatewaysOf } from '../src/cluster/processes/gateways.ts';
 import { followLogs, readLogs } from '../src/cluster/processes/logs.ts';
-import { nodesByService } from '../src/cluster/services/layout.ts';
 import { nodePaths } from '../src/foundation/home/home.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, quietFlag } from '../src/ui/cli/flags.ts';
@@ -33,7 +32,7 @@ export default class Logs extends DsysCommand<typeof Logs> {
     const { paths, nodes, file } = await openCluster(flags.name);
     const all = [...nodes, ...gatewaysOf(paths)];
     const words = args.node === undefined ? [] : [args.node].flat();
-    const named = (word: string) => nodesByService(file.servers).get(word) ?? expectNode(word, all);
+    const named = (word: string) => expectNodes(word, all, nodeSetsOf(file));
     const names = words.length === 0 ? all : words.flatMap(named);
     const files = names.map((name) => ({ name, path: nodePaths(paths, name).log }));
     if (flags.follow) {

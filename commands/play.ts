@@ -151,7 +151,11 @@ async function play(
       return playing;
     };
     if (existing !== null) return playOn(existing);
-    const wanted = { nodes: scenario.nodes, consensus: scenario.consensus ?? 'raft' };
+    const wanted = {
+      nodes: scenario.nodes,
+      consensus: scenario.consensus ?? 'raft',
+      ...scenario.regions,
+    };
     return withTemporaryCluster('play', wanted, { limit, progress }, playOn);
   });
   return { steps, evidence };

@@ -29,7 +29,7 @@ export default class Replace extends DsysCommand<typeof Replace> {
 
   async execute({ args, flags, output }: Input<typeof Replace>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
-    const { replaceNode } = await import('../src/cluster/membership/leave.ts');
+    const { replaceNode } = await import('../src/cluster/membership/replace.ts');
     const timeoutMs = flags.timeout ?? defaultTimeoutMs;
     const replaced = await withProgress(output, timeoutMs, (limit, progress) =>
       replaceNode(cluster, { node: args.node, seed: flags.seed, limit }, progress),

@@ -59,6 +59,10 @@ export default class Up extends DsysCommand<typeof Up> {
       description: 'zones to assign to the nodes in turn',
       helpValue: 'a,b,c',
     })(),
+    latency: Flags.string({
+      description: 'one-way delay between zones: 40ms, or us-eu=40ms,us-ap=90ms,eu-ap=120ms',
+      helpValue: 'TIME',
+    }),
     label: labelFlag('label for the nodes; the values of role=a,b are assigned in turn'),
     'dead-node-timeout': timeFlag({
       description: 'treat a node as lost after this long (default 10m)',
@@ -68,8 +72,7 @@ export default class Up extends DsysCommand<typeof Up> {
       ...ranges.partitions,
     })(),
     leaders: Flags.option({ options: leaderChoices })({
-      description:
-        'together: one node leads all partitions (default); spread: all nodes share them',
+      description: 'together: as few nodes as possible lead (default); spread: all nodes do',
     }),
     conflicts: Flags.custom<ConflictRules>({
       parse: async (text) => parseConflicts(text.startsWith('{') ? text : text.toLowerCase()),
@@ -112,6 +115,7 @@ export default class Up extends DsysCommand<typeof Up> {
   static override examples = [
     '<%= config.bin %> up',
     '<%= config.bin %> up --nodes 5 --name big',
+    '<%= config.bin %> up --zones us,eu,ap --latency 40ms',
     '<%= config.bin %> up --consensus pbft --nodes 4',
     '<%= config.bin %> up --engine etcd --etcd quota-backend-bytes=5000000',
     '<%= config.bin %> up --http 8080',

@@ -8,6 +8,7 @@ import { deleteKeys } from '../src/cluster/data/delete-keys.ts';
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { formatDuration } from '../src/foundation/units.ts';
+import { nodesByLabel } from '../src/foundation/wire/cluster-file.ts';
 import { partsOfCluster, reportOfHistory } from '../src/harness/explain/failure-reports.ts';
 import { historyOf } from '../src/harness/runs/stored/history-file.ts';
 import type { NamedPlan, WorkloadResult } from '../src/harness/runs/workloads/workload.ts';
@@ -73,8 +74,9 @@ async function record(
   output: ReportingOutput,
 ): Promise<CommandResult> {
   const cluster = await openForWriting(flags.name, output);
+  const { nodes, file } = cluster;
   const plan = {
-    ...(await fitted(wanted, { nodes: cluster.nodes, servers: cluster.file.servers }, flags)),
+    ...(await fitted(wanted, { nodes, servers: file.servers, labels: nodesByLabel(file) }, flags)),
     consistency: flags.consistency,
   };
   const result = await runAndCleanUp(cluster, plan, flags, output).catch(async (cause) => {

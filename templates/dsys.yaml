@@ -28,11 +28,15 @@ nodes: 3
 # dsys, or etcd: the nodes are etcd servers. Cannot be changed later.
 # engine: dsys
 
-# together: one node leads all partitions; spread: the nodes share them.
+# together: as few nodes as possible lead; spread: the nodes share them.
 # leaders: together
 
 # Zones, assigned to the nodes in turn. Copies are placed in different zones.
 # zones: a,b,c
+
+# The one-way delay between zones, for all pairs or as a list: a-b=40ms,a-c=90ms,b-c=120ms.
+# Cannot be changed later.
+# latency: 40ms
 
 # Labels for the nodes of a new cluster, which `dsys status` shows. Several values are assigned in turn.
 # labels: { team: shop, role: "worker,cache" }

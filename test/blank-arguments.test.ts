@@ -183,7 +183,7 @@ describe('the libraries', () => {
     delta: 1,
     since: 0,
     options: {},
-    member: {},
+    members: {},
     write: {},
     operations: [{ put: 'k', value: 'v' }],
     callback: () => undefined,

@@ -62,8 +62,8 @@ describe('the names of flags', () => {
   it('are --times for repetitions, and never a unit of time', () => {
     const synonyms = /^(first|count|repeat|repetitions|time|seconds|minutes|ticks|(.*-)?ms)$/;
     const found = flags.filter(({ name }) => synonyms.test(name)).map(({ place }) => place);
-    // This one asks for a number, and takes none.
-    expect(found).toEqual(['scan --count']);
+    // Neither is a repetition: one takes the number of nodes, and the other asks for a number.
+    expect(found).toEqual(['join --count', 'scan --count']);
     expect(namesWith('N')).toContain('times');
   });
 

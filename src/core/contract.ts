@@ -20,6 +20,7 @@ import type {
   NodeProcess,
   StorageId,
 } from './model/ids.ts';
+import type { Latencies } from './model/latencies.ts';
 import type { Bounds } from './model/limits.ts';
 import type { Records, Reply, Request } from './model/operation.ts';
 import type { NodeEvent, PersistBatch, Recovered, StateBatch } from './model/records.ts';
@@ -88,6 +89,7 @@ export interface Bootstrap {
   readonly featureLevel: number;
   /** Default: last write wins. */
   readonly conflicts?: ConflictRules;
+  readonly latencies?: Latencies;
   /** Set if the cluster was restored from a snapshot: all its versions are higher. */
   readonly versionsAbove?: LogIndex;
   /** Set only for a PBFT cluster: the Ed25519 public key of each member, in hexadecimal. */

@@ -27,6 +27,7 @@ import type { PeerMessage } from './messages.ts';
 import { assertNever } from './model/assert.ts';
 import { hasFeature, type Supports } from './model/control-row.ts';
 import type { GroupId, LogIndex, NodeId, NodeProcess } from './model/ids.ts';
+import { latencyMsOfLink } from './model/latencies.ts';
 import { limits } from './model/limits.ts';
 import { seededRandom } from './model/random.ts';
 import type { NodeStatus } from './model/status.ts';
@@ -60,17 +61,21 @@ function createParts(node: NodeOptions) {
   // A joining node has no control state yet. The initial level is safe, because levels never decrease.
   const supports: Supports = (feature) =>
     hasFeature(replicas.controlRow?.featureLevel ?? node.bootstrap.featureLevel, feature);
+  const { latencies = [] } = node.bootstrap;
+  const latencyMsTo = (to: NodeId) =>
+    latencyMsOfLink(latencies, replicas.controlRow?.members ?? members, { from: self, to });
   const shared = { self, node, replicas, outbox, durability, clock, time, liveness, calls, bounds };
   const holds = new Holds(calls);
   const saver = new StateSaver(shared);
   const allReplicas = new AllReplicas(calls, liveness);
   const writes = new Writes(calls, allReplicas, liveness, clock, time, bounds, supports);
-  const confirmations = new Confirmations({ ...shared, supports });
+  const confirmations = new Confirmations({ ...shared, supports, latencyMsTo });
   const reads = new Reads({ ...shared, writes, allReplicas, confirmations });
   return {
     ...shared,
     supports,
-    lateMembers: new LateMembers(() => calls.now),
+    lateMembers: new LateMembers(() => calls.now, latencyMsTo),
+    latencyMsTo,
     knownLeases: new KnownLeases(replicas, time),
     saver,
     heaps: new Heaps(liveness),
@@ -389,7 +394,7 @@ export class Node {
     this.#parts.holds.tick();
     this.#parts.expirations.tick(ticks);
     this.#parts.leases.tick(observedTicks);
-    this.#leadership.tick(ticks);
+    this.#leadership.tick(ticks, this.#rebalancer.isBusy);
     this.#rebalancer.tick(observedTicks);
     this.#announcements.tick(ticks);
     this.#parts.saver.tick(ticks);

@@ -8,6 +8,7 @@ import type { GroupStatus } from '../core/model/status.ts';
 import type { Db } from '../database/client/api.ts';
 import { disagreement } from '../database/client/pbft/reply-quorum.ts';
 import type { LiveEffect } from '../foundation/faults/kinds.ts';
+import type { NodeSets } from '../foundation/home/labels.ts';
 import { groupOfKey } from '../foundation/wire/key-hash.ts';
 import type { Register } from './workloads/operations.ts';
 
@@ -20,6 +21,8 @@ export interface SystemUnderTest {
   /** A client of the cluster. Absent if the nodes are not a dsys or etcd store. */
   readonly db?: Db;
   readonly nodes: readonly string[];
+  /** The nodes of each label, such as `zone=eu`. */
+  readonly labels?: NodeSets;
   readonly consensus: ConsensusName;
   /** The nodes that are ready, on a system under test without `db`. */
   ready?(): Promise<readonly string[]>;

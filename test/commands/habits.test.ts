@@ -47,8 +47,7 @@ it.each([
   ['up lab', ['up --name lab']],
   ['up lab.yaml', ['up --config lab.yaml']],
   ['up node2', ['start node2']],
-  ['join node5 node6', ['join node5', 'join node6']],
-  ['leave a b --name lab', ['leave a --name lab', 'leave b --name lab']],
+  ['del a b --name lab', ['del a --name lab', 'del b --name lab']],
   ['rm -f lab', ['rm --yes lab']],
   ['get a quorum', ['get a --consistency quorum']],
   ['serve 8080', ['serve --port 8080']],
@@ -66,7 +65,7 @@ it.each([
   ['up --consistency', 'export DSYS_CONSISTENCY=quorum'],
   ['up 5 --nodes 3', 'dsys up --help'],
   ['export compose --dri ./out', 'did you mean --dir?'],
-  ['leave node 2', 'dsys leave --help'],
+  ['replace node 2', 'dsys replace --help'],
 ])('dsys %s points to %s', async (line, text) => {
   expect((await parse(line)).hint).toContain(text);
 });

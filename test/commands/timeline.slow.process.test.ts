@@ -86,4 +86,22 @@ describe('dsys top', () => {
       nodes: [{ name: 'node1' }, { name: 'node2' }, { name: 'node3' }],
     });
   });
+
+  it('shows the partition of a hot key, and none once the cluster is idle', async () => {
+    const top = lab.start(['top', '--json']);
+    const bench = lab.start(['bench', '--keys', '1', '--clients', '1', '--duration', '1h']);
+    let isLoaded = true;
+    for await (const line of top.iterable()) {
+      const { hotPartitions } = JSON.parse(line);
+      if (!isLoaded && hotPartitions.length === 0) break;
+      if (!isLoaded || hotPartitions.length === 0) continue;
+      const [key = ''] = (await lab.run(['scan', '--prefix', 'bench/', '-q'])).stdout.split('\n');
+      const id = (await lab.json(['get', key, '--replicas'])).json.at('partition');
+      expect(hotPartitions).toMatchObject([{ id, leader: expect.any(String), reads: 0, share: 1 }]);
+      bench.kill('SIGINT');
+      isLoaded = false;
+    }
+    top.kill('SIGINT');
+    expect([isLoaded, (await bench).exitCode]).toEqual([false, 130]);
+  });
 });

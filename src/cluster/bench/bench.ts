@@ -4,7 +4,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { seededRandom } from '../../core/model/random.ts';
-import type { Db } from '../../database/client/api.ts';
+import type { Db, ReadOptions } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { chooseKey, type Distribution } from './key-distribution.ts';
@@ -14,6 +14,8 @@ export interface BenchPlan {
   readonly clients: number;
   readonly seconds: number;
   readonly consistency: 'one' | 'quorum' | 'all';
+  /** The node or label through which the measured requests go. */
+  readonly via?: string;
   readonly valueBytes: number;
   /** Number of distinct keys. */
   readonly keys: number;
@@ -192,19 +194,20 @@ class Load {
   }
 
   async #once(key: string, startedAt: number): Promise<void> {
-    const { op, consistency } = this.#plan;
+    const { op, consistency, via } = this.#plan;
+    const options = via === undefined ? { consistency } : { consistency, via };
     try {
-      if (op === 'put') await this.#put(key, consistency);
-      else await this.#db.get(key, { consistency });
+      if (op === 'put') await this.#put(key, options);
+      else await this.#db.get(key, options);
       this.#latencies.record(monotonicMs() - startedAt);
     } catch (cause) {
       this.#count(cause);
     }
   }
 
-  async #put(key: string, consistency: BenchPlan['consistency'] = 'quorum'): Promise<void> {
+  async #put(key: string, options: ReadOptions = { consistency: 'quorum' }): Promise<void> {
     try {
-      await this.#db.put(key, this.#value, { consistency });
+      await this.#db.put(key, this.#value, options);
       this.#written.add(key);
     } catch (cause) {
       if (cause instanceof DsysError && cause.outcome === 'unknown') this.#written.add(key);

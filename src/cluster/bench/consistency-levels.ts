@@ -20,6 +20,11 @@ type Level = (typeof levels)[number];
 export interface LevelResult extends Pick<LatencySummary, 'p50Ms' | 'p99Ms'> {
   readonly level: Level;
   readonly isQuiet: boolean;
+  /** The leader of the control group when the measurement began. The faults make it change. */
+  readonly leader: string | null;
+  /** The medians of writes and reads, which cross zones a different number of times. */
+  readonly putP50Ms: number;
+  readonly getP50Ms: number;
   /** Successful operations per second. */
   readonly throughput: number;
   readonly failed: number;
@@ -32,6 +37,8 @@ export interface LevelResult extends Pick<LatencySummary, 'p50Ms' | 'p99Ms'> {
 
 interface LevelsPlan {
   readonly clients: number;
+  /** The node or label through which all clients send. Default: the clients take the nodes in turn. */
+  readonly via?: string;
   /** The duration of each measurement. Each level is measured twice: without faults and with them. */
   readonly seconds: number;
 }
@@ -81,19 +88,21 @@ async function measure(
 ): Promise<LevelResult> {
   const { clients, seconds, level, isQuiet } = measurement;
   const prefix = uniquePrefix('levels');
-  const before = await conflictsOf(cluster);
+  const [before, leader] = await Promise.all([conflictsOf(cluster), findLeader(cluster)]);
   const latencies = await latencyRecorder();
+  const puts = await latencyRecorder();
+  const gets = await latencyRecorder();
   const counts = { failed: 0, unknown: 0, stale: 0 };
   /** Each client writes 1, 2, 3, … to its own key. This is the last acknowledged number of each client. */
   const written: number[] = Array.from({ length: clients }, () => 0);
   const connections = await Promise.all(written.map(() => connectTo(cluster)));
   const startedAt = monotonicMs();
   const isOver = (): boolean => signal.aborted || monotonicMs() - startedAt >= seconds * 1000;
-  const timed = async (work: () => Promise<void>): Promise<void> => {
+  const timed = async (own: typeof latencies, work: () => Promise<void>): Promise<void> => {
     const begin = monotonicMs();
     try {
       await work();
-      latencies.record(monotonicMs() - begin);
+      for (const each of [latencies, own]) each.record(monotonicMs() - begin);
     } catch (cause) {
       if (!(cause instanceof DsysError)) throw cause;
       counts[cause.outcome] += 1;
@@ -101,27 +110,30 @@ async function measure(
   };
   const work = async (db: Db, own: number): Promise<void> => {
     // Each client talks to one node, as if it were close to it.
-    const via = cluster.nodes[own % cluster.nodes.length] ?? '';
+    const via = measurement.via ?? cluster.nodes[own % cluster.nodes.length] ?? '';
     const options = { consistency: level, via };
     for (let number = 1; !isOver(); number++) {
-      await timed(async () => {
+      await timed(puts, async () => {
         await db.put(`${prefix}${own}`, String(number), options);
         written[own] = number;
       });
       if (number % sharedEvery === 0)
         await timed(
+          puts,
           async () => void (await db.put(`${prefix}shared`, `${own}/${number}`, options)),
         );
       // Read another client's key, because a client always sees its own writes.
       const other = (own + number) % clients;
       const least = written[other] ?? 0;
-      await timed(async () => {
+      await timed(gets, async () => {
         const { text } = await db.get(`${prefix}${other}`, options);
         if (Number(text ?? 0) < least) counts.stale += 1;
       });
     }
   };
-  const faults = isQuiet ? Promise.resolve() : injectScheduledFaults(cluster, seconds, isOver);
+  const faults = isQuiet
+    ? Promise.resolve()
+    : injectScheduledFaults(cluster, { seconds, leader }, isOver);
   try {
     await Promise.all([...connections.map(work), faults]);
   } finally {
@@ -134,17 +146,18 @@ async function measure(
   const { count, p50Ms, p99Ms } = latencies.summary();
   const throughput = Math.round((1000 * count) / elapsedMs);
   const conflicts = (await conflictsOf(cluster)) - before;
-  return { level, isQuiet, throughput, p50Ms, p99Ms, ...counts, conflicts };
+  const medians = { putP50Ms: puts.summary().p50Ms, getP50Ms: gets.summary().p50Ms };
+  return { level, isQuiet, leader, throughput, p50Ms, p99Ms, ...medians, ...counts, conflicts };
 }
 
 /** Injects the scheduled faults: first isolates the leader, then slows down another node. */
 async function injectScheduledFaults(
   cluster: Cluster,
-  seconds: number,
+  { seconds, leader: known }: { readonly seconds: number; readonly leader: string | null },
   isOver: () => boolean,
 ): Promise<void> {
   const startedAt = monotonicMs();
-  const leader = (await findLeader(cluster)) ?? cluster.nodes[0] ?? '';
+  const leader = known ?? cluster.nodes[0] ?? '';
   const other = cluster.nodes.find((node) => node !== leader) ?? leader;
   const waitForShare = (share: number) => {
     const timeoutMs = startedAt + share * seconds * 1000 - monotonicMs();

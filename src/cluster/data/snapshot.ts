@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { advice, argumentError, DsysError, dsys } from '../../foundation/errors.ts';
 import { snapshotDirectory, snapshotExtension, snapshotNames } from '../../foundation/home/home.ts';
+import { formatLatencies } from '../../foundation/home/latencies.ts';
 import type { ClusterConfig } from '../../foundation/home/settings.ts';
 import type { Pages } from '../../foundation/pages.ts';
 import { wallMs } from '../../foundation/real-time.ts';
@@ -121,9 +122,12 @@ function settingsOf({ file, nodes }: Cluster): ClusterConfig {
   const etcd = file.etcd?.settings;
   if (file.etcd !== undefined)
     return { nodes: nodes.length, engine: 'etcd', ...(etcd && { etcd }) };
-  const { conflicts, pbft } = file.birth;
+  const { conflicts, pbft, latencies = [] } = file.birth;
   if (pbft !== undefined) return { nodes: nodes.length, consensus: 'pbft' };
   const zones = file.members.map(({ zone }) => zone).filter((zone) => zone !== '');
+  // The nodes of a zone may all have left, and a new cluster refuses latencies for zones that it lacks.
+  const links = latencies.filter((link) => link.zones.every((zone) => zones.includes(zone)));
+  const latency = new Set(zones).size > 1 && formatLatencies(links);
   return {
     nodes: nodes.length,
     // `dsys leave --force` can leave fewer nodes than replicas, which a new cluster must not have.
@@ -132,7 +136,7 @@ function settingsOf({ file, nodes }: Cluster): ClusterConfig {
     deadNodeTimeout: deadNodeTimeoutMs,
     ...(leaders && { leaders }),
     ...(conflicts && { conflicts }),
-    ...(zones.length === nodes.length && { zones }),
+    ...(zones.length === nodes.length && { zones, ...(latency && { latency }) }),
   };
 }
 

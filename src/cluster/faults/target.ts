@@ -1,6 +1,6 @@
-// Resolves TARGET arguments to nodes: `node2`, `2`, `node1,node3`, a service, a role (`leader`, `followers`)
-// or a quantity (`one`, `minority`, `majority`, `all`, `random`). The random choice depends only on
-// the arguments and the seed.
+// Resolves TARGET arguments to nodes: `node2`, `2`, `node1,node3`, a service, a label (`zone=eu`), a role
+// (`leader`, `followers`) or a quantity (`one`, `minority`, `majority`, `all`, `random`). The random choice
+// depends only on the arguments and the seed.
 
 import { randomInt } from 'node:crypto';
 import { quorumOf } from '../../core/model/configuration.ts';
@@ -16,7 +16,9 @@ import {
   usageError,
 } from '../../foundation/errors.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
+import { expectLabel, isLabel, type NodeSets } from '../../foundation/home/labels.ts';
 import { count } from '../../foundation/phrases.ts';
+import { type ClusterFile, nodesByLabel } from '../../foundation/wire/cluster-file.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
 import type { NodeManager } from '../nodes/node-manager.ts';
 import { nodesByService } from '../services/layout.ts';
@@ -35,8 +37,8 @@ export interface TargetFacts {
   readonly leader: string | null;
   /** How many nodes must take part in a decision: the size of a `majority`. */
   readonly quorum: number;
-  /** For a user's servers: the nodes of each service. */
-  readonly services?: ReadonlyMap<string, readonly string[]>;
+  /** The nodes of each label, and of each service of a user's servers. */
+  readonly sets?: NodeSets;
   readonly followers?: readonly string[] | undefined;
 }
 
@@ -74,8 +76,8 @@ export async function targetFacts(
   words: readonly string[],
 ): Promise<Omit<TargetFacts, 'candidates'>> {
   const { nodes, file } = manager.cluster;
-  const services = nodesByService(file.servers);
-  const namesRole = needsLeader(split(words).filter((word) => !services.has(word)));
+  const sets = nodeSetsOf(file);
+  const namesRole = needsLeader(split(words).filter((word) => !sets.has(word)));
   const roles = namesRole ? await manager.roles() : null;
   return {
     nodes,
@@ -83,8 +85,24 @@ export async function targetFacts(
     leader: roles?.leaders[0] ?? null,
     followers: roles?.nodes?.filter((node) => !roles.leaders.includes(node)),
     quorum: quorumOf(consensusOf({ file }), nodes.length),
-    services,
+    sets,
   };
+}
+
+export function nodeSetsOf(file: Pick<ClusterFile, 'servers' | 'members' | 'details'>): NodeSets {
+  return new Map([...nodesByService(file.servers), ...nodesByLabel(file)]);
+}
+
+/** Resolves a name, a service or a label, for commands that take no roles or quantities. */
+export function expectNodes(
+  word: string,
+  nodes: readonly string[],
+  sets: NodeSets,
+  hint?: string,
+): readonly string[] {
+  return isLabel(word)
+    ? expectLabel(word, sets)
+    : (sets.get(word) ?? [expectNode(word, nodes, hint)]);
 }
 
 /** Resolves the arguments; throws `node-not-found` for an unknown word. */
@@ -121,6 +139,19 @@ export function expectNode(word: string, nodes: readonly string[], hint?: string
   return name;
 }
 
+/** Turns `--via` into an option of the client. A label stays, because the client chooses its node. */
+export function viaOf(
+  { via: word }: { readonly via: string | undefined },
+  { nodes, file }: Cluster,
+): { readonly via?: string } {
+  if (word === undefined) return {};
+  const labels = nodesByLabel(file);
+  if (isLabel(word)) expectLabel(word, labels);
+  const via = isLabel(word) ? word : nodeNamed(word, nodes);
+  if (via === null) throw nodeNotFound(word, nodes, [...nodes, ...labels.keys()]);
+  return { via };
+}
+
 interface Part {
   readonly nodes: readonly string[];
   readonly named: boolean;
@@ -131,8 +162,9 @@ function resolveWord(word: string, facts: TargetFacts, random: Random): Part {
   const names = namesIn(facts);
   const name = nodeNamed(word, names);
   if (name !== null) return { nodes: [name], named: true, isRandom: false };
-  const service = facts.services?.get(word);
-  if (service !== undefined) return { nodes: service, named: false, isRandom: false };
+  const { sets = new Map() } = facts;
+  if (isLabel(word) || sets.has(word))
+    return { nodes: expectLabel(word, sets), named: false, isRandom: false };
   if (isRole(word)) return { nodes: nodesOfRole(word, facts), named: false, isRandom: false };
   if (isQuantity(word)) {
     const nodes = selectQuantity(word, facts, random);
@@ -144,11 +176,7 @@ function resolveWord(word: string, facts: TargetFacts, random: Random): Part {
       message: `${removed} has left the cluster; the nodes are ${facts.nodes.join(', ')}`,
       hint: advice`add a new node with this name: ${dsys`join ${removed}`}`,
     });
-  throw nodeNotFound(word, facts.nodes, [
-    ...names,
-    ...(facts.services?.keys() ?? []),
-    ...targetWords,
-  ]);
+  throw nodeNotFound(word, facts.nodes, [...names, ...sets.keys(), ...targetWords]);
 }
 
 function nodesOfRole(role: Role, facts: TargetFacts): readonly string[] {
@@ -210,7 +238,8 @@ function nodeNotFound(
 ): DsysError {
   // Other tools call their nodes n1, n2, …
   const numbered = nodeNamed(word.replace(/^\D+(?=\d+$)/, ''), nodes);
-  const similar = numbered ?? didYouMean(word, candidates);
+  const label = candidates.find((each) => each.endsWith(`=${word}`));
+  const similar = numbered ?? label ?? didYouMean(word, candidates);
   return new DsysError({
     code: 'node-not-found',
     message: `node "${word}" does not exist; the nodes are ${nodes.join(', ')}`,
@@ -251,38 +280,24 @@ export async function selectNodes(
   };
 }
 
-export interface SelectedMember {
-  readonly node: string;
-  /** True if the node was given by name, and false if a role or quantity selected it. */
-  readonly named: boolean;
-  readonly seed: string | null;
-}
-
-/** Resolves the argument of a command that changes one member. Quantities select among `candidates`. */
-export async function selectMember(
+/** Resolves the arguments of `leave` or `replace`. Quantities select among `candidates`. */
+export async function selectMembers(
   manager: NodeManager,
   request: {
-    readonly command: 'leave' | 'replace';
-    readonly word: string;
+    readonly words: readonly string[];
     readonly candidates: readonly string[];
+    /** What the candidates have in common. */
+    readonly state: 'running' | 'down';
     readonly seed?: string | undefined;
   },
-): Promise<SelectedMember> {
-  const { command, word, candidates, seed = String(freshSeed()) } = request;
-  const facts = { ...(await targetFacts(manager, [word])), candidates };
+): Promise<TargetSelection> {
+  const { words, candidates, state, seed = String(freshSeed()) } = request;
+  const facts = { ...(await targetFacts(manager, words)), candidates };
   const selection = await withDiagnosis(manager.cluster, async () =>
-    selectTargets([word], facts, seed),
+    selectTargets(words, facts, seed),
   );
-  const [node, ...others] = selection.nodes;
-  if (node === undefined)
-    throw selectsNone(word, `, because none is ${command === 'leave' ? 'running' : 'down'}`);
-  if (others.length === 0) return { node, named: selection.named, seed: selection.seed };
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `${word} selects ${selection.nodes.join(', ')}, but ${command} changes one node at a time`,
-    hint: advice`begin with one of them: ${dsys`${command} ${node}`}`,
-    details: { nodes: selection.nodes },
-  });
+  if (selection.nodes.length > 0) return selection;
+  throw selectsNone(words.join(' '), `, because none is ${state}`);
 }
 
 function selectsNone(word: string, why: string): DsysError {

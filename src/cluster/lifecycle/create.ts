@@ -8,6 +8,7 @@ import { basename, dirname } from 'node:path';
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { ConflictRules, Leaders, Member } from '../../core/model/control-row.ts';
 import { clusterId, type LogIndex, nodeId, storageId } from '../../core/model/ids.ts';
+import type { Latencies } from '../../core/model/latencies.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { EtcdCluster } from '../../database/etcd/members.ts';
 import { syncAll, syncTree, writeFileDurably } from '../../foundation/atomic-files.ts';
@@ -31,7 +32,7 @@ import {
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { type Cluster, readCluster } from '../cluster.ts';
 import { withUpLock } from '../lock-files.ts';
-import { makeDirectory, makeMember, signingKeyIn, writeKeys } from '../membership/join.ts';
+import { makeDirectory, makeMember, signingKeyIn, writeKeys } from '../membership/member-files.ts';
 import { metricsPorts, nodePorts } from '../ports/port-blocks.ts';
 import { spawnReaper } from '../processes/child-process.ts';
 import { writeBrokenProgram } from '../processes/known-bugs.ts';
@@ -53,6 +54,7 @@ export interface NewCluster {
   readonly leaders: Leaders;
   /** Assigned to the nodes in turn; may be empty. */
   readonly zones: readonly string[];
+  readonly latencies?: Latencies;
   /** All labels except the zone. The values of a list are assigned in turn. */
   readonly labels?: Labels;
   readonly conflicts?: ConflictRules;
@@ -186,6 +188,7 @@ async function fillDirectory(plan: NewCluster): Promise<Cluster> {
   const signingKeys = () => members.map(({ node }) => [node, signingKeyIn(paths, node)]);
   const created = newClusterFile(facts, {
     ...(plan.conflicts && { conflicts: plan.conflicts }),
+    ...(plan.latencies && { latencies: plan.latencies }),
     ...(plan.versionsAbove && { versionsAbove: plan.versionsAbove }),
     ...(plan.consensus === 'pbft' && { pbft: Object.fromEntries(signingKeys()) }),
   });

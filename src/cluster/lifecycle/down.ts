@@ -5,10 +5,11 @@ import { existsSync, readdirSync } from 'node:fs';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { advice, DsysError, dsys, type ErrorCode } from '../../foundation/errors.ts';
 import { type ClusterPaths, clusterToStop, nodePaths } from '../../foundation/home/home.ts';
+import { nodesByLabel } from '../../foundation/wire/cluster-file.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
-import { expectNode } from '../faults/target.ts';
+import { expectNodes } from '../faults/target.ts';
 import { withUpLock } from '../lock-files.ts';
 import { gatewaysOf } from '../processes/gateways.ts';
 import { killLeftovers, killProcess, liveNodes, liveProcess } from '../processes/node-process.ts';
@@ -64,7 +65,16 @@ export async function stopNodes(
   const all = [
     ...new Set([...cluster.nodes, ...gatewaysOf(cluster.paths), ...liveNodes(cluster.paths, lost)]),
   ];
-  const names = words.length === 0 ? all : words.map((word) => expectNode(word, all));
+  const names =
+    words.length === 0
+      ? all
+      : [
+          ...new Set(
+            words.flatMap((word) =>
+              expectNodes(word, all, cluster.file ? nodesByLabel(cluster.file) : new Map()),
+            ),
+          ),
+        ];
   const stopped = names.filter((node) => liveProcess(cluster.paths, node) !== null);
   const [end] = await Promise.allSettled([stopInOrder(cluster, stopped, timeoutMs)]);
   await killLeftovers(cluster.paths, names);

@@ -4,34 +4,24 @@
 import { accessSync, constants, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isPbftSize, liarsMax } from '../../core/model/configuration.ts';
-import type { ConflictRules } from '../../core/model/control-row.ts';
 import {
   type ClusterKind,
-  can,
   expectCapability,
   unsupported,
 } from '../../database/client/capabilities.ts';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
-import {
-  type Advice,
-  advice,
-  argumentError,
-  DsysError,
-  dsys,
-  errorMessage,
-} from '../../foundation/errors.ts';
+import { advice, argumentError, DsysError, dsys, errorMessage } from '../../foundation/errors.ts';
 import {
   clusterNames,
   clusterPaths,
   defaultName,
   nameToStart,
 } from '../../foundation/home/home.ts';
-import { checkLabelLists, type Labels } from '../../foundation/home/labels.ts';
+import { checkLabelLists } from '../../foundation/home/labels.ts';
+import { parseLatencies } from '../../foundation/home/latencies.ts';
 import { type ClusterConfig, ranges, readConfigFile } from '../../foundation/home/settings.ts';
-import { exactDuration } from '../../foundation/units.ts';
-import { labelsOf } from '../../foundation/wire/cluster-file.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
-import { type Cluster, consensusOf, kindOf, knownBlocks, readCluster } from '../cluster.ts';
+import { type Cluster, kindOf, knownBlocks, readCluster } from '../cluster.ts';
 import { freshSeed } from '../faults/target.ts';
 import type { NodeManager } from '../nodes/node-manager.ts';
 import { nodesPaused } from '../nodes/store-readiness.ts';
@@ -50,7 +40,7 @@ import {
   planGateways,
   upOnFreePorts,
 } from '../processes/gateways.ts';
-import { bugOf, expectBug } from '../processes/known-bugs.ts';
+import { expectBug } from '../processes/known-bugs.ts';
 import { liveProcess } from '../processes/node-process.ts';
 import { recordedProcess } from '../processes/processes.ts';
 import { processOf } from '../processes/proxy-process.ts';
@@ -58,11 +48,10 @@ import { namesAddresses } from '../services/placeholders.ts';
 import type { WaitLimit } from '../wait-until.ts';
 import { memberNames, type NewCluster } from './create.ts';
 import { assertEtcdEngine, type EtcdPlan, planEtcd, replanEtcd } from './etcd-plan.ts';
+import { assertSameShape, defaults, keepHint, type Settings, unlessInitial } from './same-shape.ts';
 import { portsOf } from './start.ts';
 
 type WaitFor = 'ready' | 'listening' | 'none';
-
-type Settings = { readonly [Name in keyof ClusterConfig]?: ClusterConfig[Name] | undefined };
 
 /** Settings given by the user; the others have defaults. */
 export interface UpOptions extends Settings {
@@ -102,16 +91,6 @@ export interface UpPlan {
   /** Only for etcd. */
   readonly etcd?: EtcdPlan | undefined;
 }
-
-const defaults = {
-  nodes: 3,
-  replication: 3,
-  partitions: 64,
-  leaders: 'together',
-  engine: 'dsys',
-  consensus: 'raft',
-  deadNodeTimeout: 600_000,
-} as const;
 
 /** The name of the cluster, and the content of dsys.yaml unless it describes another cluster. */
 export async function nameAndConfig(
@@ -236,6 +215,8 @@ export async function planCreate(
     throw argumentError('both zones and the label zone are given', 'leave one of them out');
   const zones = wanted.zones ?? zone?.split(',');
   if (hasOneLog) assertFitsOneLog(kind, { ...wanted, ...(zones && { zones }) }, options);
+  const latencies =
+    wanted.latency === undefined ? null : parseLatencies(wanted.latency, zones ?? []);
   if (consensus === 'pbft') assertPbftSize(nodes);
   assertEtcdEngine(engine === 'etcd', wanted);
   if (engine === 'etcd') await assertEtcdInstalled();
@@ -260,6 +241,7 @@ export async function planCreate(
     deadNodeTimeoutMs: wanted.deadNodeTimeout ?? defaults.deadNodeTimeout,
     leaders: wanted.leaders ?? defaults.leaders,
     zones: zones ?? [],
+    ...(latencies && { latencies }),
     labels,
     conflicts: wanted.conflicts ?? {},
     seed: options.seed ?? String(freshSeed()),
@@ -279,7 +261,15 @@ export async function planCreate(
   };
 }
 
-const ofPartitions = ['replication', 'partitions', 'leaders', 'zones', 'conflicts', 'bug'] as const;
+const ofPartitions = [
+  'replication',
+  'partitions',
+  'leaders',
+  'zones',
+  'latency',
+  'conflicts',
+  'bug',
+] as const;
 const unfitSettings = {
   servers: {
     names: [...ofPartitions, 'engine', 'consensus', 'redis'],
@@ -334,7 +324,7 @@ async function freeBlock(nodes: number, wanted: number | undefined): Promise<num
 
 /** Options take precedence over dsys.yaml. */
 function merge(config: ClusterConfig, options: UpOptions): ClusterConfig {
-  const { nodes, basePort, replication, partitions, leaders, zones, labels } = options;
+  const { nodes, basePort, replication, partitions, leaders, zones, latency, labels } = options;
   const { deadNodeTimeout, conflicts, redis, http, engine, consensus, etcd } = options;
   const entries = Object.entries({
     conflicts,
@@ -344,6 +334,7 @@ function merge(config: ClusterConfig, options: UpOptions): ClusterConfig {
     partitions,
     leaders,
     zones,
+    latency,
     labels,
     deadNodeTimeout,
     redis,
@@ -356,158 +347,11 @@ function merge(config: ClusterConfig, options: UpOptions): ClusterConfig {
   return { ...config, ...defined, ...(etcd && { etcd: { ...config.etcd, ...etcd } }) };
 }
 
-/**
- * Flags must match the current cluster. dsys.yaml may also match the cluster as it was created,
- * because nobody updates the file when nodes join or leave.
- */
-function assertSameShape(cluster: Cluster, asked: UpOptions, config: ClusterConfig): void {
-  const { name, settings, birth } = cluster.file;
-  const bug = bugOf(cluster.paths);
-  if (asked.bug !== undefined && asked.bug !== bug)
-    throw otherSetting(name, { flag: 'bug', value: asked.bug, has: bug ?? 'none', isFlag: true });
-  const has = consensusOf(cluster);
-  const { consensus = config.consensus ?? has } = asked;
-  if (consensus !== has) {
-    const isFlag = asked.consensus !== undefined;
-    throw otherSetting(name, { flag: 'consensus', value: consensus, has, isFlag });
-  }
-  const nodes = asked.nodes ?? unlessInitial(config.nodes, birth.members.length);
-  if (nodes !== undefined && nodes !== cluster.nodes.length)
-    throw wrongSize(cluster, { nodes, isFlag: asked.nodes !== undefined });
-  assertHasLabels(cluster, asked.labels ?? {});
-  assertHasZones(cluster, asked.zones ?? config.zones ?? [], asked.zones !== undefined);
-  const initial = birth.settings;
-  const {
-    replication = unlessInitial(config.replication, initial.replicationFactor),
-    deadNodeTimeout = unlessInitial(config.deadNodeTimeout, initial.deadNodeTimeoutMs),
-  } = asked;
-  const pairs = [
-    ['replication', replication, settings.replicationFactor],
-    [
-      'deadNodeTimeout',
-      deadNodeTimeout && timeoutText(deadNodeTimeout),
-      timeoutText(settings.deadNodeTimeoutMs),
-    ],
-    ['partitions', asked.partitions ?? config.partitions, settings.partitions],
-    ['leaders', asked.leaders ?? config.leaders, settings.leaders ?? defaults.leaders],
-    ['engine', asked.engine ?? config.engine, cluster.file.etcd ? 'etcd' : 'dsys'],
-    [
-      'conflicts',
-      rulesText(asked.conflicts ?? config.conflicts),
-      rulesText(birth.conflicts) ?? 'lww',
-    ],
-  ] as const;
-  for (const [flag, value, has] of pairs) {
-    if (value === undefined || value === has) continue;
-    throw otherSetting(name, { flag, value, has, isFlag: asked[flag] !== undefined });
-  }
-}
-
-/** As the flag takes it. */
-const timeoutText = (ms: number): string => exactDuration(ms).replaceAll(' ', '');
-
-/** The zones of the first nodes still count after those nodes have left. */
-function assertHasZones({ file }: Cluster, wanted: readonly string[], isFlag: boolean): void {
-  const { name, members, birth } = file;
-  const found = new Set([...birth.members, ...members].flatMap(({ zone }) => zone || []));
-  if (wanted.slice(0, birth.members.length).every((zone) => found.has(zone))) return;
-  const has = [...found].join() || 'none';
-  throw otherSetting(name, { flag: 'zones', value: wanted.join(), has, isFlag });
-}
-
-/** Only new nodes get labels, so a flag with a label that no node has would be lost unnoticed. */
-function assertHasLabels({ file }: Cluster, wanted: Labels): void {
-  for (const [name, list] of Object.entries(wanted)) {
-    const found = new Set(file.members.flatMap((member) => labelsOf(file, member)[name] ?? []));
-    if (list.split(',', file.members.length).every((value) => found.has(value))) continue;
-    const has = found.size === 0 ? `${name} unset` : `${name}=${[...found].join()}`;
-    throw otherSetting(file.name, { flag: 'label', value: `${name}=${list}`, has, isFlag: true });
-  }
-}
-
-/** Formats conflict rules as --conflicts and dsys.yaml accept them. Equal rules give equal texts. */
-function rulesText(rules: ConflictRules | undefined): string | undefined {
-  if (rules === undefined) return undefined;
-  const entries = Object.entries(rules).filter(
-    ([prefix, policy]) => prefix !== '' || policy !== 'lww',
-  );
-  if (entries.every(([prefix]) => prefix === '')) return rules[''] ?? 'lww';
-  return JSON.stringify(Object.fromEntries(entries.sort()));
-}
-
-function unlessInitial(
-  number: number | undefined,
-  initial: number | undefined,
-): number | undefined {
-  return number === initial ? undefined : number;
-}
-
 function tooFewNodes(nodes: number, replication: number): DsysError {
   return argumentError(
     `a replication factor of ${replication} needs at least ${replication} nodes, not ${nodes}`,
     `use more nodes (--nodes ${replication}) or fewer replicas (--replication ${nodes})`,
   );
-}
-
-/** What to do if a setting does not match an existing cluster. */
-function keepHint(
-  name: string,
-  { flag, has, isFlag }: { flag: string; has: string | number; isFlag: boolean },
-): Advice {
-  if (isFlag) return advice`start it unchanged: ${dsys`up --name ${name}`}`;
-  return has === 'none' ? `remove ${flag} from dsys.yaml` : `set ${flag}: ${has} in dsys.yaml`;
-}
-
-function wrongSize(
-  { file, nodes: { length: found } }: Cluster,
-  { nodes, isFlag }: { nodes: number; isFlag: boolean },
-): DsysError {
-  const { name } = file;
-  const kind = kindOf({ file });
-  const resize = can(kind, 'members')
-    ? advice`resize it: ${dsys`join`}, ${dsys`leave NODE`}; `
-    : '';
-  const ofEtcd = dsys`up --engine etcd --nodes ${nodes} --name NAME`;
-  const another = {
-    raft: dsys`up --nodes ${nodes} --name NAME`,
-    pbft: dsys`up --consensus pbft --nodes ${nodes} --name NAME`,
-    etcd: ofEtcd,
-    attached: ofEtcd,
-    servers: dsys`run --nodes ${nodes} --name NAME -- SERVER`,
-  }[kind];
-  return new DsysError({
-    code: 'wrong-size',
-    message: `cluster ${name} has ${found} ${found === 1 ? 'node' : 'nodes'}, not ${nodes}`,
-    hint: [
-      advice`${keepHint(name, { flag: 'nodes', has: found, isFlag })}; `,
-      advice`${resize}or create another: ${another}`,
-    ],
-    details: { cluster: name, nodes: found, asked: nodes },
-  });
-}
-
-function otherSetting(
-  name: string,
-  setting: {
-    readonly flag: string;
-    readonly value: string | number;
-    readonly has: string | number;
-    readonly isFlag: boolean;
-  },
-): DsysError {
-  const { value, has } = setting;
-  const flag = setting.flag === 'deadNodeTimeout' ? 'dead-node-timeout' : setting.flag;
-  const canChange = ['replication', 'dead-node-timeout'].includes(flag);
-  const change = canChange ? advice`change it: ${dsys`configure --${flag} ${value}`}; ` : '';
-  return new DsysError({
-    code: 'already-exists',
-    message: `cluster ${name} already exists with ${flag} ${has}, not ${value}`,
-    hint: [
-      advice`${keepHint(name, setting)}; `,
-      advice`${change}or create another: ${dsys`up --name NAME --${flag} ${value}`}`,
-    ],
-    details: { cluster: name },
-  });
 }
 
 function cannotMove(cluster: Cluster, { isFlag }: { readonly isFlag: boolean }): DsysError {

@@ -14,7 +14,7 @@ import { type Cluster, changeCluster, moveCluster, readCluster } from '../cluste
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
 import { withStartLock, withUpLock } from '../lock-files.ts';
-import { tryToRecoverWrites } from '../membership/leave.ts';
+import { tryToRecoverWrites } from '../membership/removed-nodes.ts';
 import type { NodeManager, Occasion, Reached, StartedNode } from '../nodes/node-manager.ts';
 import { storeManagerOf } from '../nodes/store-nodes.ts';
 import { removedAtStart } from '../nodes/store-readiness.ts';

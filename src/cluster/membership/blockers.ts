@@ -2,7 +2,7 @@
 // that is down, or a fault without a duration. An election or a slow copy is not a blocker.
 
 import { majority } from '../../core/model/configuration.ts';
-import type { ControlRow, Member } from '../../core/model/control-row.ts';
+import { type ControlRow, type Member, stayingMembers } from '../../core/model/control-row.ts';
 import { planPlacement } from '../../core/placement/planner.ts';
 import type { GroupView } from '../../database/status/group-views.ts';
 import { isDown, type ReachabilityFacts } from '../../database/status/reachability.ts';
@@ -122,10 +122,9 @@ function diskBlocker({ lastingEffects }: BlockerFacts, node: string): Blocker | 
   return problem === null ? null : { node, text: `the disk of ${node} is ${problem}` };
 }
 
-/** The members that are not leaving, without `node`. */
-export function otherMembers({ members, departures }: ControlRow, node: string | null): Member[] {
-  const leaving = [node, ...departures.map((departure) => departure.node)];
-  return members.filter((member) => !leaving.includes(member.node));
+/** The members that are not leaving, without `nodes`. */
+export function otherMembers(row: ControlRow, nodes: readonly string[]): Member[] {
+  return stayingMembers(row).filter(({ node }) => !nodes.includes(node));
 }
 
 /** The placement that the control group will choose for these members. */
@@ -133,5 +132,6 @@ export function predictPlacement(
   row: ControlRow,
   members: readonly Member[],
 ): ControlRow['placement'] {
-  return planPlacement({ ...row.settings, current: row.placement, members, hash });
+  const { settings, placement: current, featureLevel } = row;
+  return planPlacement({ ...settings, current, members, featureLevel, hash });
 }

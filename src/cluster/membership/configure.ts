@@ -1,6 +1,8 @@
 // `dsys configure` changes the settings of a running cluster. The control group commits them. A new
-// replication factor then moves data, which the command can wait for.
+// replication factor then moves data, and a new rule for leaders moves leaderships, which the command can
+// wait for.
 
+import type { ControlRow, Leaders } from '../../core/model/control-row.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { dsys } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
@@ -10,11 +12,13 @@ import { recordEvent } from '../events.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
 import { findBlockers, otherMembers, predictPlacement } from './blockers.ts';
 import { type ClusterState, type PendingWork, waitToBegin, waitToEnd } from './change-wait.ts';
+import { waitForLeaders } from './leader-wait.ts';
 import { movesOf, unfinishedMoves } from './pending-moves.ts';
 
 interface ConfigureRequest {
   readonly replication: number | undefined;
   readonly deadNodeTimeoutMs: number | undefined;
+  readonly leaders?: Leaders | undefined;
   readonly wait: 'ready' | 'none';
   readonly limit: WaitLimit;
 }
@@ -23,6 +27,7 @@ interface Settings {
   readonly replicationFactor: number;
   readonly partitions: number;
   readonly deadNodeTimeoutMs: number;
+  readonly leaders: Leaders;
 }
 
 interface ConfigureResult {
@@ -41,7 +46,7 @@ export async function configureCluster(
 ): Promise<ConfigureResult> {
   const startedAt = monotonicMs();
   expectCapability(kindOf(cluster), 'members');
-  const { replication, deadNodeTimeoutMs, wait, limit } = request;
+  const { replication, deadNodeTimeoutMs, leaders, wait, limit } = request;
   return withConnection(cluster, async (db) => {
     const before = await waitToBegin({ cluster, db, limit }, (state) =>
       wait === 'ready' && replication !== undefined ? blockedMoves(state, replication) : null,
@@ -49,6 +54,7 @@ export async function configureCluster(
     const requested = {
       ...(replication === undefined ? {} : { replicationFactor: replication }),
       ...(deadNodeTimeoutMs === undefined ? {} : { deadNodeTimeoutMs }),
+      ...(leaders && { leaders }),
     };
     const hasChanges = Object.keys(requested).length > 0;
     let index = 0;
@@ -68,6 +74,11 @@ export async function configureCluster(
       if (seen >= index && needs.length === 0) return null;
       return { text: 'the settings are applied, but not all replicas have moved', needs };
     });
+    if (wait === 'ready' && (replication ?? leaders) !== undefined)
+      await waitForLeaders(
+        { cluster, db, limit, again, progress },
+        { isAsked: leaders !== undefined },
+      );
     const previous = settingsOf(before.row.settings);
     const current = settingsOf(state.row.settings);
     return {
@@ -82,7 +93,7 @@ export async function configureCluster(
 
 function blockedMoves(state: ClusterState, replicationFactor: number): PendingWork | null {
   const { row, views } = state;
-  const members = otherMembers(row, null);
+  const members = otherMembers(row, []);
   // The cluster itself refuses a factor for which it has too few members.
   if (replicationFactor === row.settings.replicationFactor || replicationFactor > members.length)
     return null;
@@ -99,6 +110,7 @@ function blockedMoves(state: ClusterState, replicationFactor: number): PendingWo
   };
 }
 
-function settingsOf({ replicationFactor, partitions, deadNodeTimeoutMs }: Settings): Settings {
-  return { replicationFactor, partitions, deadNodeTimeoutMs };
+function settingsOf(settings: ControlRow['settings']): Settings {
+  const { replicationFactor, partitions, deadNodeTimeoutMs, leaders = 'together' } = settings;
+  return { replicationFactor, partitions, deadNodeTimeoutMs, leaders };
 }

@@ -189,3 +189,8 @@ function isJoining(
   const takesOver = missing.some(({ surplus }) => surplus.some((other) => !leaving.has(other)));
   return takesOver || missing.length === wanted.length;
 }
+
+/** The names of a few nodes, or else their number, so that a line of progress stays short. */
+export function describeNodes(nodes: readonly string[]): string {
+  return nodes.length > 3 ? `${nodes.length} nodes` : nodes.join(', ');
+}

@@ -14,7 +14,12 @@ import { withDiagnosis } from '../faults/cluster-facts.ts';
 import { confirmFaults } from '../faults/faults.ts';
 import { freshSeed, selectTargets, type TargetSelection, targetFacts } from '../faults/target.ts';
 import { bringUp } from '../lifecycle/start.ts';
-import { refuseRemoved, removedNodes, tryToRecoverWrites, type Warn } from '../membership/leave.ts';
+import {
+  refuseRemoved,
+  removedNodes,
+  tryToRecoverWrites,
+  type Warn,
+} from '../membership/removed-nodes.ts';
 import type { Loss, NodeManager } from '../nodes/node-manager.ts';
 import { upstreamOf } from '../services/layout.ts';
 import { surveyCluster } from '../status/probe.ts';
@@ -93,9 +98,16 @@ async function selectAndAct(manager: NodeManager, request: ActionRequest): Promi
     actsOn[action].includes(conditions.get(node) ?? 'gone') &&
     !known.includes(node) &&
     !isUpstream(node);
+  // A removed node keeps its labels while it is listed, but must not keep the others from starting.
+  const sets = new Map(
+    [...(facts.sets ?? [])].map(([word, nodes]) => {
+      const members = nodes.filter((node) => !known.includes(node));
+      return [word, members.length > 0 ? members : nodes];
+    }),
+  );
   const drawn = selectTargets(
     words,
-    { ...facts, others, candidates: cluster.nodes.filter(fits) },
+    { ...facts, sets, others, candidates: cluster.nodes.filter(fits) },
     request.seed ?? String(freshSeed()),
   );
   if (drawn.nodes.some(isUpstream) || cluster.nodes.every(isUpstream)) throw notOurProcess(action);

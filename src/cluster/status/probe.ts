@@ -23,6 +23,7 @@ import { describeEffect } from '../../foundation/faults/description.ts';
 import type { ActiveFault } from '../../foundation/faults/file.ts';
 import { followJumps } from '../../foundation/home/clock-file.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
+import { linksBetween } from '../../foundation/home/latencies.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { hasTls, labelsOf } from '../../foundation/wire/cluster-file.ts';
 import { allClusters, type Cluster, consensusOf, kindOf } from '../cluster.ts';
@@ -222,29 +223,10 @@ function reportFrom(
       disturbances: mark !== '' && doubt !== '' ? `${mark} (${doubt})` : mark || doubt,
     };
   });
-  const { settings, name, clusterId, members, etcd, servers } = cluster.file;
-  const { replicationFactor, partitions } = settings;
-  const facts = {
-    name,
-    id: clusterId,
-    nodes: cluster.nodes.length,
-    replicationFactor,
-    partitions,
-    bug: bugOf(cluster.paths),
-    ...(servers && {
-      command: servers.services[0]?.command ?? [],
-      partitions: 0,
-      replicationFactor: 0,
-    }),
-    ...(etcd && {
-      endpoints: members.map(
-        ({ addresses }) => `${hasTls(etcd) ? 'https://' : ''}${endpointOf(addresses.client)}`,
-      ),
-    }),
-  };
+  const isEtcd = cluster.file.etcd !== undefined;
   const diskLoss = readDiskLoss(cluster.paths, cluster.file);
   const report = clusterReport({
-    cluster: facts,
+    cluster: describeCluster(cluster),
     algorithm: consensusOf(cluster),
     nodes,
     answers: [...answers.values()],
@@ -257,8 +239,8 @@ function reportFrom(
     warnings,
     aheadMs: followJumps(cluster.paths.root, wallMs)(),
     // For etcd, `control` comes from a read that needs a quorum, so having it proves that there is one.
-    hasQuorum: etcd !== undefined && control !== null,
-    isEtcd: etcd !== undefined,
+    hasQuorum: isEtcd && control !== null,
+    isEtcd,
     effects,
     lostDisks: diskLoss?.lost,
     crowded,
@@ -266,6 +248,35 @@ function reportFrom(
     ...gatewayReports(cluster.paths),
   });
   return withDiskLoss(report, diskLoss, [...answers.values()]);
+}
+
+function describeCluster(cluster: Cluster): Omit<ClusterReport['cluster'], 'epoch'> {
+  const { settings, birth, name, clusterId, members, etcd, servers } = cluster.file;
+  const { replicationFactor, partitions } = settings;
+  return {
+    name,
+    id: clusterId,
+    nodes: cluster.nodes.length,
+    replicationFactor,
+    partitions,
+    bug: bugOf(cluster.paths),
+    ...(birth.latencies && {
+      latencies: linksBetween(
+        birth.latencies,
+        members.map(({ zone }) => zone),
+      ),
+    }),
+    ...(servers && {
+      command: servers.services[0]?.command ?? [],
+      partitions: 0,
+      replicationFactor: 0,
+    }),
+    ...(etcd && {
+      endpoints: members.map(
+        ({ addresses }) => `${hasTls(etcd) ? 'https://' : ''}${endpointOf(addresses.client)}`,
+      ),
+    }),
+  };
 }
 
 function endpointOf(address: string): string {

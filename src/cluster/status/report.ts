@@ -4,6 +4,7 @@
 import { assert } from '../../core/model/assert.ts';
 import { type ConsensusName, liarsMax, quorumOf } from '../../core/model/configuration.ts';
 import type { ControlRow } from '../../core/model/control-row.ts';
+import type { Latencies } from '../../core/model/latencies.ts';
 import type {
   BeliefState,
   GroupStatus,
@@ -166,6 +167,8 @@ export interface ClusterReport extends HealthReport {
     readonly epoch: number | null;
     /** The deliberate bug of its nodes (`dsys up --bug`); null: none. */
     readonly bug: string | null;
+    /** The one-way latency of each pair of zones. Only if the cluster was created with `--latency`. */
+    readonly latencies?: Latencies;
     /** Where programs that use etcd connect, as `HOST:PORT`. Only if its nodes are etcd servers. */
     readonly endpoints?: readonly string[];
     /** Only if its nodes are servers of the user: the command of the first service. */

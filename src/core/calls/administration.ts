@@ -5,7 +5,7 @@ import type { ControlResult } from '../control/command-outcome.ts';
 import type { LockRow } from '../model/applied-state.ts';
 import { assertNever } from '../model/assert.ts';
 import type { ControlCommand, MembershipCommand } from '../model/command.ts';
-import type { ControlRow } from '../model/control-row.ts';
+import { type ControlRow, stayingMembers } from '../model/control-row.ts';
 import type { LogIndex } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { LockOperation, LockStatus } from '../model/lock-operation.ts';
@@ -70,25 +70,25 @@ function objectionTo(
   liveness: Liveness,
 ): string | null {
   if (operation.kind !== 'leave' || operation.force) return null;
-  const { node, how } = operation;
-  if (row.departures.some((departure) => departure.node === node)) return null;
-  const isRunning = liveness.reachable(node);
-  if (how === 'lost' && isRunning) return `${node} is running, so its disk is not lost`;
-  if (how === 'leaving' && !isRunning)
-    return `${node} is not reachable, so it cannot hand its data over`;
+  const staying = stayingMembers(row).map(({ node }) => node);
+  for (const { node, how } of [operation, ...(operation.others ?? [])]) {
+    if (!staying.includes(node)) continue;
+    const isRunning = liveness.reachable(node);
+    if (how === 'lost' && isRunning) return `${node} is running, so its disk is not lost`;
+    if (how === 'leaving' && !isRunning)
+      return `${node} is not reachable, so it cannot hand its data over`;
+  }
   return null;
 }
 
 function commandOf(operation: AdminOperation): MembershipCommand {
   switch (operation.kind) {
     case 'join':
-      return { kind: 'member-joined', member: operation.member };
+      return { ...operation, kind: 'member-joined' };
     case 'leave':
       return { ...operation, kind: 'member-departing' };
-    case 'configure': {
-      const { replicationFactor, deadNodeTimeoutMs } = operation;
-      return { kind: 'settings-changed', replicationFactor, deadNodeTimeoutMs };
-    }
+    case 'configure':
+      return { ...operation, kind: 'settings-changed' };
     default:
       return assertNever(operation);
   }

@@ -19,6 +19,7 @@ interface Options {
   readonly outbox: Outbox;
   readonly liveness: Liveness;
   readonly supports: Supports;
+  readonly latencyMsTo: (node: NodeId) => number;
 }
 
 /** A partition that this node led when the request arrived. */
@@ -109,12 +110,14 @@ export class Confirmations {
 
   /** Returns undefined while some nodes are too old to respond. */
   begin(call: Call, replica: Replica, groups: readonly GroupId[]): Round | undefined {
-    const { calls, replicas, outbox, liveness, supports } = this.#options;
+    const { calls, replicas, outbox, liveness, supports, latencyMsTo } = this.#options;
     if (!supports('sharedReads')) return undefined;
     const here = groups.flatMap((group) => replicas.get(group) ?? []);
     const round = new Round(here, liveness);
     this.#rounds += 1;
-    this.#open.set(this.#rounds, { round, call, replica, endsAt: tick(calls.now + roundTicks) });
+    const roundTripMs = 2 * Math.max(0, ...Array.from(round.awaited, (peer) => latencyMsTo(peer)));
+    const endsAt = tick(calls.now + roundTicks + Math.ceil(roundTripMs / limits.tickMs));
+    this.#open.set(this.#rounds, { round, call, replica, endsAt });
     const message = { kind: 'confirm', round: this.#rounds, ...round.claims } as const;
     for (const peer of round.awaited) outbox.send(peer, message);
     return round;

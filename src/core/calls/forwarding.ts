@@ -291,19 +291,30 @@ export class ForwardArrivals {
   }
 }
 
+interface RouteOptions {
+  readonly replicas: Replicas;
+  readonly latencyMsTo: (node: NodeId) => number;
+}
+
 /**
  * Where a request for a group goes when this node does not lead it: to the leader that the replica on
- * this node knows, or, without a replica, to the nodes that should hold the group, one after the other.
+ * this node knows, or, without a replica, to the nodes that should hold the group, the nearest first.
  */
 export class Route {
   readonly #group: GroupId;
   readonly #replicas: Replicas;
+  readonly #latencyMsTo: RouteOptions['latencyMsTo'];
   readonly #replica: Replica | null;
   #learned: NodeId | null = null;
   #skipped = 0;
 
   /** `replica` is this node's replica of the group, or null if it has none that it can use. */
-  constructor(group: GroupId, replicas: Replicas, replica: Replica | null = null) {
+  constructor(
+    group: GroupId,
+    { replicas, latencyMsTo }: RouteOptions,
+    replica: Replica | null = null,
+  ) {
+    this.#latencyMsTo = latencyMsTo;
     this.#group = group;
     this.#replicas = replicas;
     this.#replica = replica;
@@ -373,6 +384,7 @@ export class Route {
 
   get #holders(): readonly NodeId[] {
     const row = this.#replicas.controlRow;
-    return row === null ? [] : desiredRow(row, this.#group).voters;
+    const voters = row === null ? [] : desiredRow(row, this.#group).voters;
+    return [...voters].sort((a, b) => this.#latencyMsTo(a) - this.#latencyMsTo(b));
   }
 }

@@ -8,7 +8,7 @@
 
 import { assert } from '../model/assert.ts';
 import type { Supports } from '../model/control-row.ts';
-import { controlGroup, type GroupId, groupId } from '../model/ids.ts';
+import { controlGroup, type GroupId, groupId, type NodeId } from '../model/ids.ts';
 import { precedes } from '../model/key-intervals.ts';
 import type { RangeDelete } from '../model/key-range.ts';
 import { type Bounds, limits, utf8Length } from '../model/limits.ts';
@@ -48,6 +48,7 @@ interface RouterOptions {
   readonly hash: Hash;
   readonly partitions: number;
   readonly supports: Supports;
+  readonly latencyMsTo: (node: NodeId) => number;
   readonly replicas: Replicas;
   readonly calls: Calls;
   readonly liveness: Liveness;
@@ -111,14 +112,14 @@ export class Router {
     const isUseless =
       isAtOne && !(isOf(operation, 'read') ? replica?.isReadable(self) : replica?.isCopy(self));
     if (replica === undefined || replica.hasLeftGroup || isUseless) {
-      this.#passOn(call, new Route(group, replicas));
+      this.#passOn(call, new Route(group, this.#options));
       return;
     }
     replica.touch();
     if (isAtOne && !this.#isTooSlowFor(call, replica))
       this.#executeAtOne(call, replica, operation as KeyOperation | WatchOperation);
     else if (replica.raft.isLeader) this.#executeAsLeader(call, replica, operation);
-    else this.#passOn(call, new Route(group, replicas, replica));
+    else this.#passOn(call, new Route(group, this.#options, replica));
   }
 
   /** A pin has only committed data, so its replica needs no role in the group. False for other operations. */

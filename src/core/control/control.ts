@@ -6,10 +6,12 @@
 //     settings     settings-changed, feature-level-raised
 //     locks        lease-begin, lock-ask, lease-end, lock-open
 //
-// A new placement is planned when members or the replication factor have changed.
+// A new placement is planned when members, the replication factor or the rule for leaders have changed. It
+// is planned once for each command, however many members that names, so that no replica moves twice.
 
 import type { RemovedRow, StateRow } from '../model/applied-state.ts';
 import { assertNever } from '../model/assert.ts';
+import type { Leaver } from '../model/cluster-change.ts';
 import type {
   FeatureLevelRaisedCommand,
   GroupsReleasedCommand,
@@ -28,9 +30,12 @@ import {
   hasFeature,
   type Member,
   type Settings,
+  stayingMembers,
+  vacancies,
 } from '../model/control-row.ts';
 import { compareIds, groupId, type Incarnation, type NodeId } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
+import { needsResizing } from '../model/request-needs.ts';
 import { type CommandOutcome, type ControlResult, done, refused } from './command-outcome.ts';
 import { LockTable } from './lock-table.ts';
 /** The state at index 0, equal on every node. */
@@ -111,6 +116,8 @@ export class Control {
 }
 
 function outcomeOf(row: ControlRow, command: MembershipCommand, plan: Planner): CommandOutcome {
+  const missing = needsResizing(command) ? missingFeature(row, 'resizing') : null;
+  if (missing !== null) return missing;
   switch (command.kind) {
     case 'member-started':
       return onMemberStarted(row, command);
@@ -151,20 +158,23 @@ function onMemberStarted(row: ControlRow, command: MemberStartedCommand): Comman
 }
 
 function onMemberJoined(
-  row: ControlRow,
-  { member }: MemberJoinedCommand,
+  before: ControlRow,
+  { member: first, others = [] }: MemberJoinedCommand,
   plan: Planner,
 ): CommandOutcome {
-  const namesake = row.members.find(({ node }) => node === member.node);
-  if (namesake?.storageId === member.storageId) return done(row);
-  const refusal =
-    (namesake && nameTaken(row, namesake)) ??
-    storageTaken(row, member) ??
-    missingFeature(row, 'elasticity') ??
-    tooMany(row);
-  if (refusal) return refusal;
-  const members = [...row.members, member].sort(byName);
-  return done(replanned({ ...row, members }, plan));
+  let row = before;
+  for (const member of [first, ...others]) {
+    const namesake = row.members.find(({ node }) => node === member.node);
+    if (namesake?.storageId === member.storageId) continue;
+    const refusal =
+      (namesake && nameTaken(row, namesake)) ??
+      storageTaken(row, member) ??
+      missingFeature(row, 'elasticity') ??
+      tooMany(row);
+    if (refusal) return { ...refusal, row: before };
+    row = { ...row, members: [...row.members, member].sort(byName) };
+  }
+  return done(row === before ? row : replanned(row, plan));
 }
 
 function nameTaken(row: ControlRow, { node, storageId }: Member): CommandOutcome {
@@ -207,21 +217,53 @@ function byName(a: { readonly node: string }, b: { readonly node: string }): num
  *     member-removed     no group needs it, so it is removed; its data directory can never join again
  */
 function onMemberDeparting(
-  row: ControlRow,
+  before: ControlRow,
   command: MemberDepartingCommand,
   plan: Planner,
 ): CommandOutcome {
-  const { node, how } = command;
-  const other = otherDirectory(row, command);
+  const { force, others = [], keepsPlace = false } = command;
+  const leavers = [command, ...others];
+  let row = before;
+  for (const leaver of leavers) {
+    // When the request is repeated, the first of its members may have left while the others have not.
+    if (others.length > 0 && row.removed.some(({ storageId }) => storageId === leaver.storageId))
+      continue;
+    const outcome = withLeaver(row, leaver, { force, keepsPlace });
+    if (outcome.result.kind === 'refused') return { ...outcome, row: before };
+    row = outcome.row;
+  }
+  // Those that have only now begun to depart are still in the placement, and so are those that kept theirs.
+  const vacant = vacancies(row);
+  const isNew = row.departures.length > before.departures.length;
+  const givesUpPlace = !keepsPlace && leavers.some(({ node }) => vacant.includes(node));
+  if (!isNew && !givesUpPlace) return done(row);
+  const planned = replanned(row, plan);
+  const [voters = []] = planned.placement;
+  const partitions = row.placement.slice(1);
+  // A partition without any other replica could not even remove the node.
+  const isHeld = (nodes: readonly NodeId[]) => nodes.some((node) => !vacant.includes(node));
+  if (!keepsPlace || !partitions.every(isHeld)) return done(planned);
+  return done({ ...planned, placement: [voters, ...partitions] });
+}
+
+/** Records the departure of one member, without planning. */
+function withLeaver(
+  row: ControlRow,
+  leaver: Leaver,
+  { force, keepsPlace }: { readonly force: boolean; readonly keepsPlace: boolean },
+): CommandOutcome {
+  const { node, how } = leaver;
+  const other = otherDirectory(row, leaver);
   if (other !== null) return refused(row, 'member-unknown', other);
   const departure = row.departures.find((each) => each.node === node);
   if (departure?.how === how || departure?.how === 'lost') return done(row);
   if (departure !== undefined) return done(withDeparture(row, { ...departure, how }));
-  const refusal = unknown(row, node) ?? unsupported(row, command) ?? needed(row, command);
+  // The node was removed for a replacement, which is given up now.
+  if (!keepsPlace && vacancies(row).includes(node)) return done(row);
+  const refusal = unknown(row, node) ?? unsupported(row, leaver) ?? needed(row, leaver, force);
   if (refusal) return refusal;
   const groups = row.placement.map((_, group) => groupId(group));
-  const epoch = row.epoch + 1;
-  return done(replanned(withDeparture(row, { node, how, epoch, groups }), plan));
+  return done(withDeparture(row, { node, how, epoch: row.epoch + 1, groups }));
 }
 
 function onGroupsReleased(row: ControlRow, command: GroupsReleasedCommand): CommandOutcome {
@@ -266,8 +308,7 @@ function byDepartedNode(a: { readonly node: NodeId }, b: { readonly node: NodeId
  * Returns an error message if the command names another data directory than the member has now, or else null.
  * Such a command was meant for an earlier member of the same name, which has already left.
  */
-function otherDirectory({ members }: ControlRow, command: MemberDepartingCommand): string | null {
-  const { node, storageId } = command;
+function otherDirectory({ members }: ControlRow, { node, storageId }: Leaver): string | null {
   const member = members.find((each) => each.node === node);
   if (storageId === undefined || member === undefined || member.storageId === storageId)
     return null;
@@ -287,10 +328,7 @@ function unknown(row: ControlRow, node: NodeId): CommandOutcome | null {
  * Refuses to remove a member if the cluster's feature level is too low for that. When the member is lost,
  * only the levels of the others count, because a lost member can no longer be upgraded.
  */
-function unsupported(
-  row: ControlRow,
-  { node, how }: MemberDepartingCommand,
-): CommandOutcome | null {
+function unsupported(row: ControlRow, { node, how }: Leaver): CommandOutcome | null {
   return how === 'lost'
     ? missingFeatureWithout(row, 'elasticity', node)
     : missingFeature(row, 'elasticity');
@@ -301,10 +339,7 @@ function unsupported(
  * member may always leave: its data is gone anyway, and refusing would only prevent its replacement. The
  * last member can never leave.
  */
-function needed(
-  row: ControlRow,
-  { node, how, force }: MemberDepartingCommand,
-): CommandOutcome | null {
+function needed(row: ControlRow, { node, how }: Leaver, force: boolean): CommandOutcome | null {
   const stay = stayingMembers(row).filter((member) => member.node !== node).length;
   const { replicationFactor } = row.settings;
   if (stay === 0) {
@@ -333,15 +368,18 @@ function onSettingsChanged(
     ...before,
     replicationFactor: command.replicationFactor ?? before.replicationFactor,
     deadNodeTimeoutMs: command.deadNodeTimeoutMs ?? before.deadNodeTimeoutMs,
+    ...(command.leaders && { leaders: command.leaders }),
   };
   const refusal =
     missingFeature(row, 'elasticity') ??
     wrongFactor(row, command.replicationFactor) ??
     wrongTimeout(row, command.deadNodeTimeoutMs);
   if (refusal) return refusal;
-  if (settings.replicationFactor !== before.replicationFactor) {
+  if (
+    settings.replicationFactor !== before.replicationFactor ||
+    settings.leaders !== before.leaders
+  )
     return done(replanned({ ...row, settings }, plan));
-  }
   return done(settings.deadNodeTimeoutMs === before.deadNodeTimeoutMs ? row : { ...row, settings });
 }
 
@@ -422,6 +460,7 @@ interface PlanRequest {
   readonly members: readonly Pick<Member, 'node' | 'zone'>[];
   readonly partitions: number;
   readonly replicationFactor: number;
+  readonly featureLevel: number;
 }
 
 /**
@@ -430,15 +469,11 @@ interface PlanRequest {
  */
 export type Planner = (request: PlanRequest) => ControlRow['placement'];
 
-/** Members that are not departing, sorted by name. */
-function stayingMembers({ members, departures }: ControlRow): readonly Member[] {
-  return members.filter(({ node }) => departures.every((departure) => departure.node !== node));
-}
-
 /** The row with a new placement and the next epoch. */
 function replanned(row: ControlRow, plan: Planner): ControlRow {
   const { partitions, replicationFactor } = row.settings;
   const members = stayingMembers(row);
-  const placement = plan({ current: row.placement, members, partitions, replicationFactor });
+  const { placement: current, featureLevel } = row;
+  const placement = plan({ current, members, partitions, replicationFactor, featureLevel });
   return { ...row, placement, epoch: row.epoch + 1 };
 }

@@ -1,7 +1,7 @@
 // The commands in log entries, which the state machines execute. Plain data in memory, on the wire
 // and on disk.
 
-import type { DepartureKind, Member } from './control-row.ts';
+import type { Joining, Leaving, NewSettings } from './cluster-change.ts';
 import type { GroupId, Incarnation, LogIndex, NodeId, StorageId, Timestamp } from './ids.ts';
 import type { RangeDelete } from './key-range.ts';
 import type { SessionRef, TentativeWrite, WriteOperation } from './operation.ts';
@@ -179,27 +179,14 @@ export interface MemberStartedCommand {
   readonly featureLevel: number;
 }
 
-/** Control group: a new member, whose node may now be started. */
-export interface MemberJoinedCommand {
+/** Control group: new members, whose nodes may now be started. */
+export interface MemberJoinedCommand extends Joining {
   readonly kind: 'member-joined';
-  readonly member: Member;
 }
 
-/**
- * Control group: starts to remove a member, which every group then replaces. `how` is `leaving` if the member
- * is running and hands its data over, or `lost` if its disk is considered lost.
- */
-export interface MemberDepartingCommand {
+/** Control group: starts to remove members, which every group then replaces. */
+export interface MemberDepartingCommand extends Leaving {
   readonly kind: 'member-departing';
-  readonly node: NodeId;
-  readonly how: DepartureKind;
-  /** Even if fewer than `replicationFactor` members remain. */
-  readonly force: boolean;
-  /**
-   * The data directory of the member, so that a late duplicate does not affect a newer member of
-   * the same name.
-   */
-  readonly storageId?: StorageId;
 }
 
 /** Control group: the departing member is out of the committed configurations of these groups. */
@@ -215,11 +202,9 @@ export interface MemberRemovedCommand {
   readonly node: NodeId;
 }
 
-/** Control group: changes the settings. null leaves a setting unchanged. */
-export interface SettingsChangedCommand {
+/** Control group: changes the settings. */
+export interface SettingsChangedCommand extends NewSettings {
   readonly kind: 'settings-changed';
-  readonly replicationFactor: number | null;
-  readonly deadNodeTimeoutMs: number | null;
 }
 
 /** Control group: every member supports this level. It never decreases. */

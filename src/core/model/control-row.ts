@@ -21,11 +21,29 @@ export interface ControlRow {
   readonly settings: Settings;
   /** Increases with every change of the desired placement. */
   readonly epoch: number;
-  /** The index is the group id. The first node of a row should lead it, if leaders are spread. */
+  /**
+   * The index is the group id. The first node of a row should lead it, if leaders are spread. A node that is
+   * being replaced stays in its rows, even while it is no member (see `vacancies`).
+   */
   readonly placement: readonly (readonly NodeId[])[];
 }
 
-/** See MemberDepartingCommand. */
+/** Members that are not departing, sorted by name. */
+export function stayingMembers({
+  members,
+  departures,
+}: Pick<ControlRow, 'members' | 'departures'>): readonly Member[] {
+  return members.filter(({ node }) => departures.every((departure) => departure.node !== node));
+}
+
+/** The nodes whose replicas are kept free for a replacement with the same name. */
+export function vacancies(row: ControlRow): readonly NodeId[] {
+  const placed = new Set(row.placement.flat());
+  for (const { node } of stayingMembers(row)) placed.delete(node);
+  return [...placed];
+}
+
+/** See Leaver. */
 export type DepartureKind = 'leaving' | 'lost';
 
 export interface Departure {
@@ -96,12 +114,16 @@ export const features = {
    * increment; and one timestamp for all parts of a transaction.
    */
   keyspace: 7,
+  /** Several members join or leave in one change, a replacement keeps its place, and `leaders` can change. */
+  resizing: 8,
+  /** Placement, the voters of the control group and the leaders all take every zone into account. */
+  zones: 8,
 } as const;
 
 export type Feature = keyof typeof features;
 
 /** The highest level that this version supports. */
-export const featureLevelOfThisBuild: number = features.mergedExpiry;
+export const featureLevelOfThisBuild: number = features.resizing;
 
 /**
  * Feature levels, which allow rolling upgrades. Every member announces the highest level that its

@@ -36,6 +36,11 @@ export const limits = {
   /** After the connection to a leader was lost, its followers start a PreVote within this time. */
   fastCampaignTicksMax: 5,
 
+  /** A request at `all` through a follower takes up to three round trips between zones. */
+  zoneCrossingsMax: 6,
+  /** The highest latency between two zones, one way. All crossings fit into the default timeout of a read. */
+  latencyMsMax: 150,
+
   /** Protocol period of the failure detector. */
   probeTicks: 100,
   /** After this time without a response, other members are asked to probe. */

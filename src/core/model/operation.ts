@@ -1,5 +1,6 @@
 // Requests and replies between clients and nodes.
 
+import type { Joining, Leaving, NewSettings } from './cluster-change.ts';
 import type { ControlRow, Member } from './control-row.ts';
 import type {
   ClientId,
@@ -7,7 +8,6 @@ import type {
   GroupId,
   LogIndex,
   NodeId,
-  StorageId,
   Timestamp,
   Version,
   VersionVector,
@@ -164,23 +164,9 @@ interface HandIn {
 
 /** Changes of the cluster, executed by the leader of the control group. May be repeated. */
 export type AdminOperation =
-  | { readonly kind: 'join'; readonly member: Member }
-  /** See MemberDepartingCommand. */
-  | {
-      readonly kind: 'leave';
-      readonly node: NodeId;
-      readonly how: 'leaving' | 'lost';
-      /** Even if fewer members than the replication factor remain. */
-      readonly force: boolean;
-      /** The data directory of the member; if absent, any member with this name. */
-      readonly storageId?: StorageId;
-    }
-  /** null: unchanged. */
-  | {
-      readonly kind: 'configure';
-      readonly replicationFactor: number | null;
-      readonly deadNodeTimeoutMs: number | null;
-    };
+  | ({ readonly kind: 'join' } & Joining)
+  | ({ readonly kind: 'leave' } & Leaving)
+  | ({ readonly kind: 'configure' } & NewSettings);
 
 export type Operation =
   | WriteOperation

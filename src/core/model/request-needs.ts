@@ -19,6 +19,16 @@ export function needsKeyspace(operation: Operation): boolean {
   }
 }
 
+/** True if the change needs the feature `resizing`. An older node would ignore a part of it. */
+export function needsResizing(change: {
+  readonly kind: string;
+  readonly others?: readonly unknown[];
+  readonly keepsPlace?: boolean;
+  readonly leaders?: string;
+}): boolean {
+  return Boolean(change.others?.length || change.keepsPlace || change.leaders);
+}
+
 /** The leases to which the operation binds keys. */
 export function leasesOf(operation: Operation): readonly LogIndex[] {
   if (operation.kind === 'put') return operation.lease === undefined ? [] : [operation.lease];

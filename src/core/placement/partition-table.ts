@@ -8,10 +8,11 @@
 //
 //     123 456 789     the sets of nine nodes     123 451 234 512 345     of five
 
-import { type ControlRow, hasFeature } from '../model/control-row.ts';
+import { type ControlRow, hasFeature, stayingMembers } from '../model/control-row.ts';
 import { compareIds, controlGroup, type GroupId, type NodeId } from '../model/ids.ts';
-import { controlVotersMax, electorate } from './planner.ts';
+import { planPlacement } from './planner.ts';
 import { type Hash, type PlacementTable, partitionName, Ring, type RingMember } from './ring.ts';
+import { controlVotersMax, electorate } from './voters.ts';
 
 const loadOverMeanMax = 1.25;
 
@@ -40,14 +41,19 @@ export function placeAll(options: PlacementOptions): PlacementTable {
     table.push(chosen.filter((node) => node !== leader));
     if (leader !== undefined) table[partition]?.unshift(leader);
   }
-  return table;
+  const isZoned = options.members.some(({ zone }) => zone !== '');
+  // A set may have two nodes of one zone, for example with four nodes in three zones.
+  return isZoned && hasFeature(options.featureLevel, 'zones')
+    ? planPlacement({ ...options, current: table })
+    : table;
 }
 
 /**
- * True if partitions are placed on copysets. With zones, replicas are chosen one by one instead, to keep
- * them in different zones.
+ * True if partitions are placed on copysets. The initial state must never change, so clusters from older
+ * versions choose replicas one by one, as their version did.
  */
 function hasSets({ members, featureLevel }: PlacementOptions): boolean {
+  if (hasFeature(featureLevel, 'zones')) return true;
   return hasFeature(featureLevel, 'sets') && members.every(({ zone }) => zone === '');
 }
 
@@ -85,7 +91,7 @@ function setsOf(nodes: readonly NodeId[], size: number): readonly NodeId[][] {
  */
 function votersAtBirth({ members, featureLevel }: PlacementOptions, nodes: NodeId[]): NodeId[] {
   if (!hasFeature(featureLevel, 'elasticity')) return nodes.slice(0, controlVotersMax);
-  return [...electorate({ current: [], members })];
+  return [...electorate({ current: [], members, featureLevel })];
 }
 
 /**
@@ -127,16 +133,17 @@ type Desire = Pick<ControlRow, 'members' | 'departures' | 'placement'>;
  * The configuration that each group should have. The leader of the group moves it there step by
  * step (rebalancing/moves.ts).
  *
- * A partition has the nodes of its row as voters. The control group has the voters of row 0, and
- * all other members as learners, so that every node knows the desired placement from its own
- * replica.
+ * A partition has the nodes of its row as voters, except one that is being replaced. The control group has
+ * the voters of row 0, and all other members as learners, so that every node knows the desired placement from
+ * its own replica.
  *
  * A departing member remains a learner until all other groups have released it, because it must
  * know the placement to hand over its data. This includes lost members: if one is alive after all,
  * it may lead a group that it has to move.
  */
 export function desiredRow(desire: Desire, group: GroupId): DesiredRow {
-  const voters = desire.placement[group] ?? [];
+  const staying = stayingMembers(desire).map(({ node }) => node);
+  const voters = desire.placement[group]?.filter((node) => staying.includes(node)) ?? [];
   if (group !== controlGroup) return { voters, learners: [] };
   const learners = [...desiredControlLearners(desire), ...stillHandingOver(desire)];
   return { voters, learners: learners.sort(compareIds) };

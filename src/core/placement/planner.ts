@@ -6,6 +6,7 @@
 //     trim    a partition with too many replicas loses one of the fullest member
 //     fill    a partition with too few gets one on the emptiest member
 //     spread  if two replicas are in one zone while another zone has none, one moves there
+//     adopt   new members that make up a whole copyset take whole partitions, up to the mean
 //     share   a member that holds nothing takes from the fullest, up to the mean
 //     relieve members above the limit give to the emptiest
 //     lead    leaders are distributed evenly
@@ -19,6 +20,7 @@
 // differently therefore needs a new feature level (model/control-row.ts).
 
 import { assert } from '../model/assert.ts';
+import { hasFeature } from '../model/control-row.ts';
 import { compareIds, type NodeId } from '../model/ids.ts';
 import {
   failTogether,
@@ -30,6 +32,7 @@ import {
   type RingMember,
   sharedZoneCount,
 } from './ring.ts';
+import { electorate } from './voters.ts';
 
 /** The highest load of a member, relative to the mean. */
 const loadOverMeanMax = 1.3;
@@ -37,6 +40,7 @@ const loadOverMeanMax = 1.3;
 interface PlanOptions extends DraftOptions {
   /** With fewer members, each of them holds every partition. */
   readonly replicationFactor: number;
+  readonly featureLevel: number;
 }
 
 interface Move {
@@ -46,7 +50,7 @@ interface Move {
 
 /** `members`: those that may hold replicas, without departing ones. */
 export function planPlacement(options: PlanOptions): PlacementTable {
-  const { current, members, partitions } = options;
+  const { current, members, partitions, featureLevel } = options;
   const replicas = Math.min(options.replicationFactor, members.length);
   const draft = new Draft(options);
   for (const row of draft.rows) trim(draft, row, replicas);
@@ -56,10 +60,11 @@ export function planPlacement(options: PlanOptions): PlacementTable {
   for (const row of draft.rows) spread(draft, row);
   const newcomers = draft.members.filter((member) => empty.has(member) || isEmpty(member));
   const mean = (partitions * replicas) / Math.max(1, members.length);
+  if (hasFeature(featureLevel, 'resizing')) adopt(draft, replicas, Math.floor(mean));
   share(draft, newcomers, Math.floor(mean));
   relieve(draft, Math.max(Math.ceil(mean) + 1, Math.floor(mean * loadOverMeanMax)));
   spreadLeads(draft);
-  return [electorate({ current: current[0] ?? [], members }), ...draft.toRows()];
+  return [electorate({ current: current[0] ?? [], members, featureLevel }), ...draft.toRows()];
 }
 
 /**
@@ -107,6 +112,30 @@ function spread(draft: Draft, row: DraftRow): void {
     if (giver === null || taker === null) return;
     if (sharedZoneCount(giver, row.replicas) - sharedZoneCount(taker, row.replicas) < 2) return;
     replace(draft, { row, giver }, taker);
+  }
+}
+
+/**
+ * Three nodes join a cluster of three. If each took single replicas, the partitions would end up on many
+ * combinations of nodes, and no two nodes could lead them all. Whole partitions need no more moves.
+ */
+function adopt(draft: Draft, replicas: number, enough: number): void {
+  const free = new Set(draft.members.filter((member) => draft.loadOf(member) === 0));
+  const rows = new Set(draft.rows);
+  const loadOf = (row: DraftRow) => row.replicas.reduce((sum, each) => sum + draft.loadOf(each), 0);
+  for (const first of free) {
+    const set = [first];
+    for (const each of free)
+      if (set.length < replicas && sharedZoneCount(each, set) === 0) set.push(each);
+    if (set.length < replicas) continue;
+    for (const member of set) free.delete(member);
+    for (let taken = 0; taken < enough; taken++) {
+      const row = firstBy(rows, (each) => [-loadOf(each), rankIn(each, first)]);
+      if (row === null) return;
+      rows.delete(row);
+      for (const member of [...row.replicas]) draft.remove(row, member);
+      for (const member of set) draft.add(row, member);
+    }
   }
 }
 
@@ -268,60 +297,6 @@ function count(counts: Map<RingMember, number>, member: RingMember, by: number):
   counts.set(member, (counts.get(member) ?? 0) + by);
 }
 
-/** More voters would only make commits slower. */
-export const controlVotersMax = 5;
-
-/**
- * The number of voters of the control group; its other members are learners. It is 5, 3 or 1, because an
- * even number tolerates no more failures than the odd number below it, and needs one more disk for each
- * commit. With two members both vote, so that a single lost disk does not destroy the control group's log.
- */
-export function controlVotersOf(members: number): number {
-  if (members <= 2) return members;
-  return members < controlVotersMax ? 3 : controlVotersMax;
-}
-
-/**
- * Chooses the voters of the control group (row 0 of the partition table). It keeps the current voters in
- * their order, adds missing ones from the zone with the fewest, and removes surplus ones from the zone with
- * the most.
- */
-export function electorate(options: {
-  readonly current: readonly NodeId[];
-  readonly members: readonly RingMember[];
-}): readonly NodeId[] {
-  const candidates = [...options.members].sort((a, b) => compareIds(a.node, b.node));
-  const count = controlVotersOf(candidates.length);
-  const voters = options.current.flatMap(
-    (voter) => candidates.find(({ node }) => node === voter) ?? [],
-  );
-  while (voters.length > count) voters.splice(voters.indexOf(mostCrowded(voters)), 1);
-  while (voters.length < count) voters.push(leastCrowded(candidates, voters));
-  return voters.map(({ node }) => node);
-}
-
-/** A voter from the zone that has the most voters. If several qualify, it returns the last one. */
-function mostCrowded(voters: readonly RingMember[]): RingMember {
-  return voters.reduce((most, voter) =>
-    sharedZoneCount(voter, voters) >= sharedZoneCount(most, voters) ? voter : most,
-  );
-}
-
-/**
- * A candidate that is not a voter yet, from the zone that has the fewest voters. If several qualify, it
- * returns the first one.
- */
-function leastCrowded(
-  candidates: readonly RingMember[],
-  voters: readonly RingMember[],
-): RingMember {
-  return candidates
-    .filter((candidate) => !voters.includes(candidate))
-    .reduce((least, candidate) =>
-      sharedZoneCount(candidate, voters) < sharedZoneCount(least, voters) ? candidate : least,
-    );
-}
-
 /**
  * Spreads the leaders of the partitions evenly over the members. A leader must be one of the replicas, so a
  * member with too many partitions cannot always pass one directly to a member with too few. Then it is
@@ -379,30 +354,4 @@ function chainFrom(draft: Draft, level: number): readonly Link[] | null {
     }
   }
   return null;
-}
-
-/**
- * For clusters in which few nodes lead: each partition should be led by the first of its replicas in this
- * order. It begins with `first`, and continues with the node that holds most of the remaining partitions
- * (the greedy algorithm for the set cover problem).
- */
-export function leadingOrder(table: PlacementTable, first: NodeId | null): readonly NodeId[] {
-  const all = table.slice(1);
-  const rest = new Set([...new Set(all.flat())].sort(compareIds));
-  const order: NodeId[] = [];
-  let uncovered = all;
-  const add = (node: NodeId): void => {
-    rest.delete(node);
-    order.push(node);
-    uncovered = uncovered.filter((row) => !row.includes(node));
-    // Once all partitions are covered, start over to order the remaining nodes, which are needed only when
-    // others fail.
-    if (uncovered.length === 0) uncovered = all;
-  };
-  if (first !== null && rest.has(first)) add(first);
-  for (;;) {
-    const next = firstBy(rest, (node) => [-uncovered.filter((row) => row.includes(node)).length]);
-    if (next === null) return order;
-    add(next);
-  }
 }

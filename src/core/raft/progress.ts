@@ -5,7 +5,7 @@
 //   replicate  appends are sent without waiting for acknowledgments, up to a limit
 //   snapshot   the member needs compacted entries; one chunk of a snapshot is in flight
 
-import type { Lane, NodeId } from '../model/ids.ts';
+import { compareIds, type Lane, type NodeId } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 
 export type Mode = 'probe' | 'replicate' | 'snapshot';
@@ -278,24 +278,35 @@ export class Lag {
 const rememberTicks = 3000;
 
 /**
- * The nodes that were late with an acknowledgment. All groups of a node share this, because they reach the
- * same nodes over the same connections.
+ * The nodes that were late with an acknowledgment, or will be because they are far away. All groups of a node
+ * share this, because they reach the same nodes over the same connections.
  */
 export class LateMembers {
   readonly #lateAt = new Map<NodeId, number>();
   readonly #now: () => number;
+  readonly #latencyMsTo: (node: NodeId) => number;
 
   /** `now`: in ticks. */
-  constructor(now: () => number) {
+  constructor(now: () => number, latencyMsTo: (node: NodeId) => number = () => 0) {
     this.#now = now;
+    this.#latencyMsTo = latencyMsTo;
   }
 
   add(node: NodeId): void {
     this.#lateAt.set(node, this.#now());
   }
 
-  /** When the node was last late; -1 if it was not late recently. */
-  lateAt(node: NodeId): number {
+  /** Orders nodes by when they were last late, then by their distance, and then by name. */
+  compare(one: NodeId, other: NodeId): number {
+    return (
+      this.#recentlyLateAt(one) - this.#recentlyLateAt(other) ||
+      this.#latencyMsTo(one) - this.#latencyMsTo(other) ||
+      compareIds(one, other)
+    );
+  }
+
+  /** -1 if the node was not late recently. */
+  #recentlyLateAt(node: NodeId): number {
     const lateAt = this.#lateAt.get(node) ?? Number.NEGATIVE_INFINITY;
     return this.#now() - lateAt < rememberTicks ? lateAt : -1;
   }

@@ -4,7 +4,7 @@
 import type { Snapshot } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
 import { jointVote } from '../model/configuration.ts';
-import { compareIds, type LogIndex, logIndex, type NodeId } from '../model/ids.ts';
+import { type LogIndex, logIndex, type NodeId } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { SnapshotAck } from './contract.ts';
 import type { Leadership, RaftState } from './group-state.ts';
@@ -58,18 +58,16 @@ export function findLateMembers(state: RaftState, leadership: Leadership, index:
 
 /**
  * True if the member belongs to the majority that gets new entries first. That majority consists of this node
- * and as few voters as possible. It prefers those that were not late recently, and then goes by name.
+ * and as few voters as possible. It prefers those that were not late recently, and then the nearest.
  */
 function isInQuickestMajority(state: RaftState, leadership: Leadership, member: Progress): boolean {
   const { configurations, self, lateMembers } = state;
   if (member.isPaused || !configurations.isVoter(member.node)) return false;
-  const lateAt = lateMembers?.lateAt(member.node) ?? -1;
   const isPreferred = (voter: NodeId): boolean => {
     if (voter === self) return true;
     const other = leadership.progress.get(voter);
     if (other === undefined || other.cut || other.isPaused) return false;
-    const otherLateAt = lateMembers?.lateAt(voter) ?? -1;
-    return otherLateAt === lateAt ? compareIds(voter, member.node) < 0 : otherLateAt < lateAt;
+    return (lateMembers?.compare(voter, member.node) ?? 0) < 0;
   };
   return jointVote(configurations.votingSets, isPreferred) !== 'won';
 }

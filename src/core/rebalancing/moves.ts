@@ -17,9 +17,11 @@ import {
   membersOf,
 } from '../model/configuration.ts';
 import type { ControlRow, Departure, Member } from '../model/control-row.ts';
+import { vacancies } from '../model/control-row.ts';
 import { controlGroup, type GroupId, type NodeId, type StorageId } from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
 import { type DesiredRow, desiredRow } from '../placement/partition-table.ts';
+import { sharedZoneCount } from '../placement/ring.ts';
 import type { Outbox } from '../replicas/durability.ts';
 import type { Detector, Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
@@ -116,10 +118,15 @@ export class Moves {
     const living = unwanted.filter((node) => !lost.includes(node));
     const kept = voters.length - unwanted.length + promoted.length;
     const spare = Math.max(0, kept + living.length - wanted.voters.length);
-    // Voters that are behind go first, because the majority should not depend on them. If this node, the
-    // leader, must go too, it goes last.
+    // Voters that are behind go first, because the majority should not depend on them. Next are those in the
+    // zone of a new voter, so that no zone gets a majority. Otherwise this node, the leader, goes last.
+    const newVoters = row.members.filter(({ node }) => promoted.includes(node));
+    const isSucceeded = (node: NodeId) =>
+      row.members.some((each) => each.node === node && sharedZoneCount(each, newVoters) > 0);
     const rankOf = (node: NodeId) =>
-      Number(ready.includes(node)) + Number(node === this.#options.self);
+      4 * Number(ready.includes(node)) +
+      2 * Number(!isSucceeded(node)) +
+      Number(node === this.#options.self);
     const inOrder = [...living].sort((a, b) => rankOf(a) - rankOf(b));
     const leaving = [...lost, ...inOrder.slice(0, spare)];
     const staying = [...voters, ...promoted].filter((node) => !leaving.includes(node));
@@ -222,8 +229,8 @@ interface DeparturesOptions {
  */
 export class Departures {
   readonly #options: DeparturesOptions;
-  /** The groups of the last report, by the epoch of the departure. */
-  readonly #reported = new Map<number, string>();
+  /** The groups of the last report, by the node and the epoch of the departure. */
+  readonly #reported = new Map<string, string>();
   #sinceReported = 0;
 
   constructor(options: DeparturesOptions) {
@@ -270,8 +277,9 @@ export class Departures {
     const groups = leading
       .filter((replica) => hasReleased(replica, departure))
       .map(({ group }) => group);
-    if (groups.length === 0 || this.#reported.get(epoch) === groups.join()) return;
-    this.#reported.set(epoch, groups.join());
+    const name = `${node} ${epoch}`;
+    if (groups.length === 0 || this.#reported.get(name) === groups.join()) return;
+    this.#reported.set(name, groups.join());
     const report = { kind: 'report-released', node, groups, epoch } as const;
     const { self, replicas, outbox } = this.#options;
     this.onReport(report);
@@ -341,7 +349,8 @@ export class ControlLeaderTasks {
     for (const command of commands) this.#propose(control, command);
   }
 
-  #countDead({ members }: ControlRow, ticks: number): void {
+  #countDead(row: ControlRow, ticks: number): void {
+    const members = [...row.members, ...awaitingReplacement(row)];
     const { detector, liveness, self } = this.#options;
     const isGone = (node: NodeId) => node !== self && !liveness.reachable(node);
     // Collecting all beliefs takes time, and usually every member is reachable.
@@ -356,7 +365,10 @@ export class ControlLeaderTasks {
     );
   }
 
-  /** The member that has been dead for longest, if enough others are alive to hold its copies. */
+  /**
+   * The member that has been dead for longest, if enough others are alive to hold its copies. The same holds
+   * for a member whose replacement was begun, but never joined.
+   */
   #lost(row: ControlRow): readonly MembershipCommand[] {
     const { members, departures, settings } = row;
     const { liveness } = this.#options;
@@ -366,7 +378,7 @@ export class ControlLeaderTasks {
     if (living.length < settings.replicationFactor) return [];
     const ticksMax = Math.ceil(settings.deadNodeTimeoutMs / limits.tickMs);
     // A member that dies while it leaves counts too, because it can no longer hand over its writes.
-    const dead = members.filter(
+    const dead = [...members, ...awaitingReplacement(row)].filter(
       (member) => !isLost(row, member.node) && this.#deadTicks(member) >= ticksMax,
     );
     const [longest] = dead.sort((a, b) => this.#deadTicks(b) - this.#deadTicks(a));
@@ -386,13 +398,20 @@ export class ControlLeaderTasks {
   }
 }
 
+/** The removed members whose replicas are still kept free. */
+function awaitingReplacement(row: ControlRow): readonly Member[] {
+  return vacancies(row)
+    .filter((node) => !isLost(row, node))
+    .flatMap((node) => row.removed.findLast((member) => member.node === node) ?? []);
+}
+
 type Beliefs = ReturnType<Detector['beliefs']>;
 const noBeliefs: Beliefs = new Map();
 
 /** True if a member is dead, or was never seen by this node and so may have been dead all along. */
 function isDeadOrUnmet(beliefs: Beliefs, node: NodeId): boolean {
   const state = beliefs.get(node)?.state;
-  return state === 'dead' || state === 'unknown' || state === undefined;
+  return state === undefined || ['dead', 'unknown', 'left'].includes(state);
 }
 
 /** Raises the feature level when all members support a higher one. */

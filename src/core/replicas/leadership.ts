@@ -1,21 +1,17 @@
 // Which node leads which group. A new cluster gets its leaders at once, because their nodes start
 // campaigns without waiting for a timeout. Later a leadership is transferred to the preferred leader once
 // that node has been stable for a while, and all of them are transferred before a planned stop, or when
-// the disk has stalled.
-//
-//   together   the leader of the control group leads every partition that it holds, and as few other nodes
-//              as possible lead the rest (placement/planner.ts)
-//   spread     the desired placement names the leaders, evenly
+// the disk has stalled. placement/leaders.ts says which node is preferred.
 
-import { compareIds, controlGroup, type NodeId, type Term } from '../model/ids.ts';
-import { leadingOrder } from '../placement/planner.ts';
-import type { PlacementTable } from '../placement/ring.ts';
+import type { NodeId, Term } from '../model/ids.ts';
+import { limits } from '../model/limits.ts';
+import { LeaderPreference } from '../placement/leaders.ts';
 import type { MemberProgress, Role } from '../raft/contract.ts';
 import type { Outbox } from './durability.ts';
 import { hasQuorum, type Liveness } from './liveness.ts';
 import type { Replica, Replicas } from './replica.ts';
 
-/** How long a node must have been stable before leaderships are transferred to it. */
+/** How long a node that was lost must have been back before leaderships are transferred to it. */
 const stableTicks = 300;
 /** How often leaderships are checked for a transfer, and how many are transferred at a time. */
 const transferTicks = 50;
@@ -60,18 +56,13 @@ export class PreferredLeaders {
   #now = 0;
   #sinceTransfers = 0;
   #draining = false;
-  /** The cached result of `leadingOrder`, with the arguments that it was computed for. */
-  #order: { table: PlacementTable; first: NodeId | null; nodes: readonly NodeId[] } = {
-    table: [],
-    first: null,
-    nodes: [],
-  };
+  #knownPreference = new LeaderPreference(null, null);
 
   constructor(options: LeadershipOptions) {
     this.#options = options;
     const { replicas, self } = options;
     this.#toCampaign = new Set(
-      replicas.all.filter((replica) => this.#preferredLeaderOf(replica) === self),
+      replicas.all.filter((replica) => this.#preference.leaderOf(replica.group) === self),
     );
   }
 
@@ -93,10 +84,10 @@ export class PreferredLeaders {
 
   /** True when this node should take over the group if its leader is gone. */
   isNext(replica: Replica): boolean {
-    if (!this.#isTogether) return true;
+    if (!this.#preference.isTogether) return true;
     const { liveness, self } = this.#options;
     const others = replica.voters.filter((node) => liveness.reachable(node));
-    return this.#firstOf(others) === self;
+    return this.#preference.firstOf(others) === self;
   }
 
   /** Called after the output of a replica was carried out: reports changes of the leader. */
@@ -121,46 +112,32 @@ export class PreferredLeaders {
     this.transferAll();
   }
 
-  tick(ticks: number): void {
+  /** During a change (`isBusy`), it checks more often, because a command waits for the leaders. */
+  tick(ticks: number, isBusy = false): void {
     this.#now += ticks;
     if (this.#toCampaign.size > 0) this.campaign();
     this.#sinceTransfers += ticks;
+    const checkTicks = isBusy ? limits.heartbeatTicks : transferTicks;
     // All groups share the disk. Otherwise the first write to each of them would have to find that out.
     if (this.#draining || this.#isDiskStalled) this.transferAll();
-    else if (this.#sinceTransfers >= transferTicks) this.#transferToPreferred();
+    else if (this.#sinceTransfers >= checkTicks) this.#transferToPreferred();
     this.#isDiskStalled = false;
   }
 
-  get #isTogether(): boolean {
-    return this.#options.replicas.controlRow?.settings.leaders !== 'spread';
-  }
-
-  /** The node that should lead the group, or null if that is unknown or any leader will do. */
-  #preferredLeaderOf({ group }: Replica): NodeId | null {
-    const { controlRow, control } = this.#options.replicas;
-    const nodes = controlRow?.placement[group] ?? [];
-    if (!this.#isTogether) return nodes[0] ?? null;
-    return group === controlGroup
-      ? (control?.raft.leader ?? this.#firstOf(nodes))
-      : this.#firstOf(nodes);
-  }
-
-  /** The node among `nodes` that is most preferred as a leader. */
-  #firstOf(nodes: readonly NodeId[]): NodeId | null {
+  get #preference(): LeaderPreference {
     const { control, controlRow } = this.#options.replicas;
-    const first = control?.raft.leader ?? null;
-    const table = controlRow?.placement ?? [];
-    if (table !== this.#order.table || first !== this.#order.first)
-      this.#order = { table, first, nodes: leadingOrder(table, first) };
-    const preferred = this.#order.nodes.find((node) => nodes.includes(node));
-    return preferred ?? [...nodes].sort(compareIds)[0] ?? null;
+    const leader = control?.raft.leader ?? null;
+    const known = this.#knownPreference;
+    if (known.row !== controlRow || known.controlLeader !== leader)
+      this.#knownPreference = new LeaderPreference(controlRow, leader);
+    return this.#knownPreference;
   }
 
   #transferToPreferred(): void {
     this.#sinceTransfers = 0;
     // Wait until the control group's leader is known. Without it, this node may prefer other leaders than
     // the rest of the cluster.
-    if (this.#isTogether && !this.#options.replicas.control?.raft.leader) return;
+    if (this.#preference.isTogether && !this.#options.replicas.control?.raft.leader) return;
     let transfers = 0;
     for (const replica of this.#options.replicas.all) {
       const preferred = this.#betterLeaderOf(replica);
@@ -170,7 +147,10 @@ export class PreferredLeaders {
       else replica.raft.probeMembers();
       replica.touch();
       transfers += 1;
-      if (transfers === transfersMax) return;
+      if (transfers < transfersMax) continue;
+      // There may be more, and a command may be waiting for them.
+      this.#sinceTransfers = transferTicks - limits.heartbeatTicks;
+      return;
     }
   }
 
@@ -191,10 +171,10 @@ export class PreferredLeaders {
   /** The preferred leader of a group that is led here, if it has caught up. */
   #betterLeaderOf(replica: Replica): MemberProgress | null {
     if (!replica.raft.isLeader) return null;
-    const preferred = this.#preferredLeaderOf(replica);
+    const preferred = this.#preference.leaderOf(replica.group);
     if (preferred === null || preferred === this.#options.self) return null;
     if (!replica.raft.configuration.voters.includes(preferred)) return null;
-    if (!this.#isStable(preferred)) return null;
+    if (!this.#isStable(preferred) || this.#canMove(replica)) return null;
     const members = replica.raft.progressOf();
     // While a voter receives a snapshot, commits may wait for the preferred node, so that even a stalled disk
     // looks prompt. A new leader would also start the snapshot again.
@@ -205,10 +185,18 @@ export class PreferredLeaders {
     return progress?.caughtUp ? progress : null;
   }
 
+  /** The preferred leader may not reach a new replica that this node reaches, so the move comes first. */
+  #canMove({ group, voters }: Replica): boolean {
+    const { replicas, liveness } = this.#options;
+    const wanted = replicas.controlRow?.placement[group] ?? [];
+    return wanted.some((node) => !voters.includes(node) && liveness.reachable(node));
+  }
+
   #isStable(node: NodeId): boolean {
     const tookOverAt = this.#tookOverAt.get(node) ?? Number.NEGATIVE_INFINITY;
-    const ticks = Math.min(this.#options.liveness.wellTicks(node), this.#now - tookOverAt);
-    return ticks >= stableTicks;
+    return (
+      this.#options.liveness.isSteady(node, stableTicks) && this.#now - tookOverAt >= stableTicks
+    );
   }
 
   transferAll(): void {
@@ -236,6 +224,10 @@ export class PreferredLeaders {
     const upToDate = others.filter(({ matchIndex }) => matchIndex >= commitIndex);
     const prompt = upToDate.filter((member) => member.prompt);
     const best = (prompt.length > 0 ? prompt : upToDate).map(({ node }) => node);
-    return (this.#isTogether ? this.#firstOf(best) : best[0]) ?? others[0]?.node ?? null;
+    return (
+      (this.#preference.isTogether ? this.#preference.firstOf(best) : best[0]) ??
+      others[0]?.node ??
+      null
+    );
   }
 }

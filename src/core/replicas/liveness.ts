@@ -32,6 +32,8 @@ interface Peer {
   isSilent: boolean;
   /** How long the peer has been reachable without interruption. */
   wellTicks: number;
+  /** True once the peer has been reachable and then was not. */
+  wasLost: boolean;
 }
 
 export class Liveness {
@@ -91,6 +93,12 @@ export class Liveness {
     return this.#peers.get(node)?.wellTicks ?? 0;
   }
 
+  /** True if a peer has been reachable for this long, or ever since this node first reached it. */
+  isSteady(node: NodeId, ticks: number): boolean {
+    const isProven = this.wellTicks(node) >= ticks || this.#peers.get(node)?.wasLost === false;
+    return isProven && this.reachable(node);
+  }
+
   /** A message arrived. Returns true when the peer had been considered silent. */
   heard(node: NodeId): boolean {
     const peer = this.#peers.get(node);
@@ -106,7 +114,7 @@ export class Liveness {
     const peer = this.#peers.get(node);
     if (!peer) return false;
     const restarted = peer.upAs !== null && !isSameProcess(peer.upAs, upAs);
-    if (restarted) peer.wellTicks = 0;
+    if (restarted) interrupt(peer);
     peer.connected = true;
     peer.upAs = upAs;
     peer.silentTicks = 0;
@@ -118,7 +126,7 @@ export class Liveness {
     const peer = this.#peers.get(node);
     if (!peer) return;
     peer.connected = false;
-    peer.wellTicks = 0;
+    interrupt(peer);
   }
 
   /** Lets time pass. Returns the connected peers that have just become silent. */
@@ -130,7 +138,7 @@ export class Liveness {
       if (peer.connected && !peer.isSilent) peer.wellTicks += ticks;
       if (peer.isSilent || peer.silentTicks < silenceTicks) continue;
       peer.isSilent = true;
-      peer.wellTicks = 0;
+      interrupt(peer);
       if (peer.connected) silent.push(node);
     }
     return silent;
@@ -144,7 +152,13 @@ function newPeer(): Peer {
     silentTicks: 0,
     isSilent: false,
     wellTicks: 0,
+    wasLost: false,
   };
+}
+
+function interrupt(peer: Peer): void {
+  peer.wellTicks = 0;
+  peer.wasLost = peer.upAs !== null;
 }
 
 interface HeartbeatTiming {

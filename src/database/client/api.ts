@@ -55,7 +55,10 @@ export interface ReadOptions {
   readonly consistency?: Consistency;
   /** For the whole operation, including retries. Default 1000 for reads, 2000 for writes. */
   readonly timeoutMs?: number;
-  /** Sends the request only to this node, which forwards it if necessary. */
+  /**
+   * Sends the request only to this node, which forwards it if necessary. A label such as `zone=eu` stands for
+   * one of the nodes that have it.
+   */
   readonly via?: string;
   /**
    * A lock that the caller holds. Fails with `fenced` if the `Lock` is known to be released or lost, or once
@@ -422,11 +425,20 @@ export interface LeaveOptions extends AdministerOptions {
   readonly force?: boolean;
   /** The data directory that the member must have; otherwise the error is `node-not-found`. */
   readonly storageId?: string;
+  /** More members that leave in the same change. */
+  readonly others?: readonly {
+    readonly node: string;
+    readonly how?: 'leaving' | 'lost';
+    readonly storageId?: string;
+  }[];
+  /** A node of the same name will join and get these replicas, so no other member takes them over. */
+  readonly keepsPlace?: boolean;
 }
 
 export interface ConfigureOptions extends AdministerOptions {
   readonly replicationFactor?: number;
   readonly deadNodeTimeoutMs?: number;
+  readonly leaders?: 'together' | 'spread';
 }
 
 /**
@@ -498,7 +510,10 @@ export interface Db extends AsyncDisposable {
    * committed the change; moving data takes longer (see `control` and `status`). Repeating one is
    * safe.
    */
-  join(member: Member, options?: AdministerOptions): Promise<{ readonly index: number }>;
+  join(
+    members: Member | readonly Member[],
+    options?: AdministerOptions,
+  ): Promise<{ readonly index: number }>;
   leave(node: string, options?: LeaveOptions): Promise<{ readonly index: number }>;
   configure(options: ConfigureOptions): Promise<{ readonly index: number }>;
   /** Merges a write that a removed node still had. Used by `dsys start`; repeating it is safe. */

@@ -5,15 +5,21 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { isPbftSize } from '../../core/model/configuration.ts';
 import { type ClusterId, clusterId } from '../../core/model/ids.ts';
+import { longestLatencyMs } from '../../core/model/latencies.ts';
 import { readTextIfAny } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { type ActiveFault, isActive, parseFaultFile } from '../../foundation/faults/file.ts';
 import { followJumps } from '../../foundation/home/clock-file.ts';
 import { assertOwnNodes } from '../../foundation/home/copies.ts';
 import { type ClusterPaths, readClusterFile, resolveCluster } from '../../foundation/home/home.ts';
+import type { NodeSets } from '../../foundation/home/labels.ts';
 import { ifPossible } from '../../foundation/if-possible.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import type { ClusterFile, EtcdFacts } from '../../foundation/wire/cluster-file.ts';
+import {
+  type ClusterFile,
+  type EtcdFacts,
+  nodesByLabel,
+} from '../../foundation/wire/cluster-file.ts';
 import { parseKeyFile } from '../../foundation/wire/json-file.ts';
 import type { ClusterFacts } from '../faults/blame.ts';
 import { readDiskLoss } from '../faults/lost-disks.ts';
@@ -31,6 +37,10 @@ export interface ClusterAccess {
   readonly readNodes: () => readonly NodeAddress[];
   /** The active faults and the members now, for the hints of errors. */
   readonly readFacts?: () => ClusterFacts;
+  /** The nodes of each label in cluster.json now. */
+  readonly readLabels?: () => NodeSets;
+  /** The longest latency between two zones, if it is known. */
+  readonly latencyMs?: number;
   /** True for a PBFT cluster. `nodes` then lists all of its nodes. */
   readonly pbft?: boolean;
   /** Set if it is an etcd cluster. */
@@ -79,6 +89,8 @@ async function accessFromHome(options: ConnectOptions): Promise<ClusterAccess> {
     partitions: cluster.settings.partitions,
     readNodes: () => addressesIn(fileIn(paths, cluster.clusterId) ?? { members: [] }),
     readFacts: factsReader(paths, cluster.clusterId),
+    readLabels: () => nodesByLabel(fileIn(paths, cluster.clusterId) ?? cluster),
+    latencyMs: longestLatencyMs(cluster.birth.latencies),
     pbft: cluster.birth.pbft !== undefined,
     ...(cluster.etcd === undefined ? {} : { etcd: cluster.etcd }),
     recording: paths.recording,

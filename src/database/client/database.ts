@@ -1,6 +1,7 @@
 // The database object that `connect` returns: turns each operation into a call, and its result into
 // plain values. Values are copied out of the received frame, so the caller owns them.
 
+import type { Leaver } from '../../core/model/cluster-change.ts';
 import type { Member } from '../../core/model/control-row.ts';
 import {
   controlGroup,
@@ -23,8 +24,10 @@ import type {
   Topology,
 } from '../../core/model/operation.ts';
 import { excerptBytes, type ReplicaState } from '../../core/model/replica-view.ts';
+import { needsResizing } from '../../core/model/request-needs.ts';
 import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
 import { DsysError, ignoreFailure } from '../../foundation/errors.ts';
+import type { NodeSets } from '../../foundation/home/labels.ts';
 import { checkGroups } from '../status/group-checks.ts';
 import { assessHealth, crowdedNodes, type HealthFacts } from '../status/health.ts';
 import type {
@@ -75,6 +78,7 @@ import {
   checkTtl,
   checkValue,
   expectKind,
+  invalid,
   ownValue,
   Requests,
   type ResultOf,
@@ -103,6 +107,7 @@ export interface DatabaseOptions {
   /** The unique id of this client. */
   readonly id: string;
   readonly scanEntriesMax: number;
+  readonly readLabels?: (() => NodeSets) | undefined;
   /** What is known about the cluster without asking its nodes. */
   readonly readFacts: () => Partial<HealthFacts>;
 }
@@ -129,7 +134,7 @@ export class Database implements Db {
     this.#options = options;
     this.#owner = owner;
     this.#engine = engine;
-    this.#requests = owner?.requests ?? new Requests(platform, engine, routing);
+    this.#requests = owner?.requests ?? new Requests(platform, engine, routing, options.readLabels);
     this.#reads = new MonotonicReads(this.#requests);
     this.#transactions = new OptimisticTransactions(this.#requests);
     this.#locks = new LeasedLocks(this.#requests, id);
@@ -346,22 +351,33 @@ export class Database implements Db {
     return { ...state, locks: infos };
   }
 
-  join(member: Member, options: AdministerOptions = {}): Promise<{ index: number }> {
-    return this.#administer({ kind: 'join', member }, options);
-  }
-
-  leave(node: string, options: LeaveOptions = {}): Promise<{ index: number }> {
-    const { how = 'leaving', force = false, storageId: id } = options;
-    const leave = { kind: 'leave', node: nodeId(node), how, force } as const;
+  async join(
+    members: Member | readonly Member[],
+    options: AdministerOptions = {},
+  ): Promise<{ index: number }> {
+    const [member, ...others] = [members].flat();
+    if (member === undefined) throw invalid('the list of members is empty');
     return this.#administer(
-      id === undefined ? leave : { ...leave, storageId: storageId(id) },
+      { kind: 'join', member, ...(others.length > 0 && { others }) },
       options,
     );
   }
 
+  leave(node: string, options: LeaveOptions = {}): Promise<{ index: number }> {
+    const { force = false, others = [], keepsPlace } = options;
+    const change = {
+      ...toLeaver({ ...options, node }),
+      force,
+      ...(others.length > 0 && { others: others.map(toLeaver) }),
+      ...(keepsPlace && { keepsPlace }),
+    };
+    return this.#administer({ kind: 'leave', ...change }, options);
+  }
+
   configure(options: ConfigureOptions): Promise<{ index: number }> {
-    const { replicationFactor = null, deadNodeTimeoutMs = null } = options;
-    return this.#administer({ kind: 'configure', replicationFactor, deadNodeTimeoutMs }, options);
+    const { replicationFactor = null, deadNodeTimeoutMs = null, leaders } = options;
+    const settings = { replicationFactor, deadNodeTimeoutMs, ...(leaders && { leaders }) };
+    return this.#administer({ kind: 'configure', ...settings }, options);
   }
 
   async handIn(write: TentativeWrite, options: AdministerOptions = {}): Promise<void> {
@@ -398,6 +414,8 @@ export class Database implements Db {
     options: AdministerOptions,
   ): Promise<{ index: number }> {
     const timeoutMs = checkTimeout(options, administerMs);
+    if (needsResizing(operation))
+      await this.#requests.expectUpgraded({ timeoutMs }, timeoutMs, 'resizing');
     const result = await this.#engine.submit({
       operation,
       consistency: 'quorum',
@@ -479,6 +497,11 @@ function toHealthFacts(
 function toConflictingWrite(key: string, { value, dot, hlc }: ConflictingWrite): Conflict['loser'] {
   const index = logIndex(dot?.origin === logOrigin ? dot.counter : 0);
   return withJson(key, { ...ownValue(value), version: { index, hlc } });
+}
+
+function toLeaver(named: NonNullable<LeaveOptions['others']>[number]): Leaver {
+  const { node, how = 'leaving', storageId: id } = named;
+  return { node: nodeId(node), how, ...(id !== undefined && { storageId: storageId(id) }) };
 }
 
 function queryCall(operation: NodeQuery, via: NodeId | null, timeoutMs: number): CallOptions {

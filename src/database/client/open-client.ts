@@ -23,12 +23,7 @@ async function openCluster(
   const members = access.nodes.map(({ node, address }) => {
     return { node, server: address.replace('tcp://', ''), others: etcd.others?.[node] ?? [] };
   });
-  return openEtcd(
-    accessTo(etcd),
-    { members, clusterId: etcd.id ?? null },
-    options,
-    access.readFacts,
-  );
+  return openEtcd(accessTo(etcd), { members, clusterId: etcd.id ?? null }, options, access);
 }
 
 /** Opens a cluster in DSYS_HOME for a snapshot or the web UI, whose reads a recording does not include. */

@@ -49,6 +49,7 @@ export function openDatabase({
     id,
     scanEntriesMax: bounds.scanEntriesMax,
     readFacts: () => knownFacts(access),
+    readLabels: access.readLabels,
   });
 }
 

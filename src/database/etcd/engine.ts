@@ -161,7 +161,7 @@ export function openEtcd(
   address: EtcdAccess,
   { members, clusterId }: EtcdCluster,
   { platform, name }: EtcdOptions,
-  readFacts?: ClusterAccess['readFacts'],
+  { readFacts, readLabels }: Pick<ClusterAccess, 'readFacts' | 'readLabels'> = {},
 ): Database {
   const unique = platform.uniqueId();
   const engine = new EtcdEngine(new Servers(address, members, clusterId));
@@ -171,6 +171,7 @@ export function openEtcd(
     routing: new RoutingTable({ nodes: engine.nodes, partitions: 1 }),
     id: name === undefined ? unique : `${name}/${unique}`,
     scanEntriesMax: limits.scanEntriesMax,
+    readLabels,
     readFacts: () => ({
       isEtcd: true,
       effects: readFacts?.().faults.map(({ effect }) => effect) ?? [],

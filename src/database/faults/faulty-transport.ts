@@ -1,6 +1,7 @@
 // Injects network faults between a node and its transport. The node that sends delays, loses and duplicates
 // frames. Both ends enforce a cut, so it also holds for a node that does not know of it yet, for example
-// because it was paused. A corrupt node lies before anything else happens to its frames.
+// because it was paused. A corrupt node lies before anything else happens to its frames. The latencies
+// between zones are a delay too, but one that never ends.
 //
 //   host ─► sendToPeer ─► lies? ─► cut? lost? ─► delay ─► transport ─► network
 //   host ◄─ onPeerFrame ◄─────────────────────────── cut? ◄─ transport ◄─ network
@@ -8,6 +9,7 @@
 import type { PeerMessage } from '../../core/messages.ts';
 import type { Member } from '../../core/model/control-row.ts';
 import type { ClusterId, NodeId } from '../../core/model/ids.ts';
+import { type Latencies, latencyMsOfLink } from '../../core/model/latencies.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { Random } from '../../core/model/random.ts';
 import type { Effect, MessageKind } from '../../foundation/faults/fault.ts';
@@ -25,7 +27,8 @@ interface FaultyTransportOptions {
   readonly timer: Timer;
   readonly random: Random;
   /** The members when the node starts. */
-  readonly members: readonly Pick<Member, 'node' | 'publicKey'>[];
+  readonly members: readonly Pick<Member, 'node' | 'publicKey' | 'zone'>[];
+  readonly latencies?: Latencies | undefined;
   /** How this node forges messages when it is corrupt. The default is for Raft. */
   readonly forge?: Forge;
   /** Applies the rules that lose individual operations. */
@@ -65,7 +68,7 @@ export class FaultyTransport implements Transport, TransportEvents {
     return this;
   }
 
-  /** Replaces the active faults. Frames that are held back are sent at once. */
+  /** Replaces the active faults. Frames that they have held back are sent at once. */
   change(effects: readonly NetworkEffect[]): void {
     const wasBroken = new Set([...this.#connected].filter((peer) => this.#isBroken(peer)));
     this.#effects = effects;
@@ -92,7 +95,8 @@ export class FaultyTransport implements Transport, TransportEvents {
   }
 
   sendToPeer(sent: SentFrame): void {
-    if (this.#effects.length === 0) this.#options.inner.sendToPeer(sent);
+    const { inner, latencies } = this.#options;
+    if (this.#effects.length === 0 && latencies === undefined) inner.sendToPeer(sent);
     else if (!this.#linkTo(sent.peer).isForged) this.#sendWithFaults(sent);
     else for (const forged of this.#byzantine.toPeer(sent)) this.#sendWithFaults(forged);
   }
@@ -162,11 +166,16 @@ export class FaultyTransport implements Transport, TransportEvents {
   #delay(sent: KeyedFrame, { delayMs, jitterMs }: LinkState): void {
     const line = this.#lineOf(sent);
     const { length: bytes } = sent.frame;
-    if (delayMs + jitterMs === 0 && line.isEmpty) this.#send(sent);
+    const { latencies = [], self: from } = this.#options;
+    const latencyMs = latencyMsOfLink(latencies, this.#members, { from, to: sent.peer });
+    if (latencyMs + delayMs + jitterMs === 0 && line.isEmpty) this.#send(sent);
     else if (line.bytes >= limits.peerCreditBytes) this.onDrop('over-credit', sent.peer);
     else {
       const jitter = jitterMs > 0 ? this.#options.random.between(0, jitterMs) : 0;
-      line.hold(delayMs + jitter, { bytes, release: () => this.#send(sent) });
+      line.hold(
+        { latencyMs, delayMs: delayMs + jitter },
+        { bytes, release: () => this.#send(sent) },
+      );
     }
   }
 
@@ -272,7 +281,7 @@ class ClientFaults {
     else if (!hows.has('ignore') && !hows.has('refuse')) {
       const delayMs = active.reduce((sum, { effect }) => sum + effect.delayMs, 0);
       if (delayMs === 0 && this.#line.isEmpty) deliver();
-      else this.#line.hold(delayMs, { bytes, release: deliver });
+      else this.#line.hold({ latencyMs: 0, delayMs }, { bytes, release: deliver });
     }
   }
 
@@ -298,6 +307,8 @@ export type Timer = Pick<Clock, 'monotonicMs' | 'after'>;
 
 interface Held {
   readonly dueMs: number;
+  /** When the frame is due if the faults end. */
+  readonly earliestMs: number;
   readonly bytes: number;
   readonly release: () => void;
 }
@@ -322,17 +333,22 @@ class DelayLine {
     return this.#held.length === 0;
   }
 
-  /** Calls `release` after the delay, or later if an earlier frame is still held. */
-  hold(delayMs: number, { bytes, release }: Omit<Held, 'dueMs'>): void {
-    const dueMs = Math.max(this.#timer.monotonicMs() + delayMs, this.#held.at(-1)?.dueMs ?? 0);
-    this.#held.push({ dueMs, bytes, release });
+  /** Calls `release` after both times, or later if an earlier frame is still held. */
+  hold(
+    { latencyMs, delayMs }: { readonly latencyMs: number; readonly delayMs: number },
+    { bytes, release }: Pick<Held, 'bytes' | 'release'>,
+  ): void {
+    const earliestMs = this.#timer.monotonicMs() + latencyMs;
+    const dueMs = Math.max(earliestMs + delayMs, this.#held.at(-1)?.dueMs ?? 0);
+    this.#held.push({ dueMs, earliestMs, bytes, release });
     this.#bytes += bytes;
     if (this.#cancel === null) this.#arm(dueMs);
   }
 
-  /** Releases everything now. */
+  /** Ends the delays of the faults, so that only the latency remains. */
   flush(): void {
-    this.#releaseUntil(Number.POSITIVE_INFINITY);
+    this.#held = this.#held.map((held) => ({ ...held, dueMs: held.earliestMs }));
+    this.#releaseUntil(this.#timer.monotonicMs());
   }
 
   /** Forgets everything. */

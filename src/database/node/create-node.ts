@@ -89,6 +89,7 @@ export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
     self,
     members,
     clusterId,
+    latencies: cluster.birth.latencies,
     timer: systemClock,
     random: seededRandom(`${seed}/faults`),
     lossy: new LossyFrames(lossesIn(options.home), self, clusterId),

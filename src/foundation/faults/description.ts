@@ -68,9 +68,9 @@ export function describeEffect(effect: Effect): string {
     case 'garbage-frame':
       return `send ${effect.to} ${contents[effect.content]} as ${effect.from}`;
     case 'join':
-      return `add ${effect.node}${effect.zone === '' ? '' : ` in zone ${effect.zone}`}`;
+      return `add ${effect.node}${effect.zone === '' ? '' : ` in zone ${effect.zone}`}${othersOf(effect)}`;
     case 'leave':
-      return `remove ${effect.node}${effect.force ? ', forced' : ''}`;
+      return `remove ${effect.node}${othersOf(effect)}${effect.force ? ', forced' : ''}`;
     case 'replace':
       return `replace ${effect.node}`;
     case 'configure':
@@ -131,13 +131,20 @@ type MeasuredEffect = Extract<
 const breaks = ', connections break';
 const contents = { noise: 'random bytes', flipped: 'a damaged frame' } as const;
 
+function othersOf({ others }: { readonly others?: readonly string[] }): string {
+  return others === undefined ? '' : ` together with ${others.join(', ')}`;
+}
+
 function settingsOf({
   replicationFactor,
   deadNodeTimeoutMs,
-}: Pick<Configure, 'replicationFactor' | 'deadNodeTimeoutMs'>): string {
+  leaders,
+}: Omit<Configure, 'at'>): string {
   const factor = replicationFactor === null ? [] : [`replication factor ${replicationFactor}`];
   const timeout = deadNodeTimeoutMs === null ? [] : [`dead node timeout ${deadNodeTimeoutMs} ms`];
-  return [...factor, ...timeout].join(', ') || 'nothing';
+  return (
+    [...factor, ...timeout, ...(leaders ? [`leaders ${leaders}`] : [])].join(', ') || 'nothing'
+  );
 }
 
 /** For example `node1`, `node1–node2` or `node1→node2,node3`. */

@@ -3,6 +3,7 @@
 
 import type { MembershipMessage } from '../../core/membership/contract.ts';
 import type { PeerMessage } from '../../core/messages.ts';
+import type { Leaders } from '../../core/model/control-row.ts';
 import type { NodeId, Tick } from '../../core/model/ids.ts';
 import type { PbftMessage } from '../../core/pbft/contract.ts';
 import type { RaftMessage } from '../../core/raft/contract.ts';
@@ -286,6 +287,8 @@ export interface GarbageFrame extends Instant, OnLink {
 export interface Join extends Instant, AtNode {
   readonly kind: 'join';
   readonly zone: string;
+  /** Nodes that join in the same change. They get the zones of the cluster in turn. */
+  readonly others?: readonly NodeId[];
 }
 
 /** Removes a node after moving its data. */
@@ -293,6 +296,8 @@ export interface Leave extends Instant, AtNode {
   readonly kind: 'leave';
   /** Removes the node even if fewer nodes remain than the replication factor. */
   readonly force: boolean;
+  /** Nodes that leave in the same change. */
+  readonly others?: readonly NodeId[];
 }
 
 /**
@@ -308,6 +313,7 @@ export interface Configure extends Instant {
   readonly kind: 'configure';
   readonly replicationFactor: number | null;
   readonly deadNodeTimeoutMs: number | null;
+  readonly leaders?: Leaders;
 }
 
 /** Starts a removed node again, with its old disk. */

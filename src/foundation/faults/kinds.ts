@@ -235,13 +235,13 @@ export const faultTable = {
     description: 'a node is added',
     target: 'members',
     places: ['command', 'sim'],
-    fields: { ...instant, ...atNode, zone },
+    fields: { ...instant, ...atNode, zone, others: optional(nodes(1)) },
   },
   leave: {
     description: 'a node is removed',
     target: 'members',
     places: ['command', 'sim'],
-    fields: { ...instant, ...atNode, force: flag },
+    fields: { ...instant, ...atNode, force: flag, others: optional(nodes(1)) },
   },
   replace: {
     description: 'a node is replaced by an empty one',
@@ -257,6 +257,7 @@ export const faultTable = {
       ...instant,
       replicationFactor: orNull(whole(1, replicationFactorMax)),
       deadNodeTimeoutMs: orNull(whole(1)),
+      leaders: optional(oneOf('together', 'spread')),
     },
   },
   revive: {

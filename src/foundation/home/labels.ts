@@ -1,10 +1,33 @@
-// Labels of nodes, such as `role=worker`. They only describe a node, except for `zone`, which also decides
+// Labels of nodes, such as `role=worker`. A label selects its nodes as a target, and `zone` also decides
 // where replicas are placed.
 
 import { editDistance } from '../did-you-mean.ts';
-import { usageError } from '../errors.ts';
+import { advice, DsysError, dsys, usageError } from '../errors.ts';
 
 export type Labels = Readonly<Record<string, string>>;
+
+/** Words that stand for several nodes, such as `zone=eu` or the name of a service. No list is empty. */
+export type NodeSets = ReadonlyMap<string, readonly string[]>;
+
+export function isLabel(word: string): boolean {
+  return word.includes('=');
+}
+
+/** Returns the nodes that have the label, or throws `node-not-found`. */
+export function expectLabel(label: string, sets: NodeSets): readonly string[] {
+  const nodes = sets.get(label);
+  if (nodes !== undefined) return nodes;
+  const known = [...sets.keys()].filter(isLabel);
+  throw new DsysError({
+    code: 'node-not-found',
+    message: `no node has the label ${JSON.stringify(label)}`,
+    hint:
+      known.length > 0
+        ? `use one of ${known.join(', ')}`
+        : advice`nodes get labels when they are created: ${dsys`up --name NAME --zones us,eu,ap`}`,
+    details: { label },
+  });
+}
 
 const example = 'use NAME=VALUE, such as role=worker or zone=a';
 

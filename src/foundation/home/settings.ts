@@ -104,6 +104,8 @@ const parsers = {
   engine: parseEngine,
   consensus: parseConsensus,
   zones: parseZones,
+  /** Checked together with the zones (latencies.ts). */
+  latency: (text: string) => text,
   labels: (text: string) => checkLabelLists(JSON.parse(text)),
   deadNodeTimeout: parseDuration,
   conflicts: parseConflicts,
@@ -190,7 +192,11 @@ export function parseSetting(file: string, name: string, found: unknown): unknow
       `${name} must be names with values`,
       `use \`${name}: { ${tables[name]} }\``,
     );
-  if (name === 'zones' && Array.isArray(found) && found.every((zone) => typeof zone !== 'object'))
+  if (
+    ['zones', 'latency'].includes(name) &&
+    Array.isArray(found) &&
+    found.every((zone) => typeof zone !== 'object')
+  )
     return parseSetting(file, name, found.join());
   if (!['string', 'number', 'boolean'].includes(typeof found) && !isTable)
     throw invalidFile(file, `${name} must be text or a number`, advice`see ${dsys`up --help`}`);

@@ -24,9 +24,10 @@ import {
   type StorageId,
   storageId,
 } from '../../core/model/ids.ts';
+import type { Latencies } from '../../core/model/latencies.ts';
 import { limits } from '../../core/model/limits.ts';
 import { advice, dsys } from '../errors.ts';
-import type { Labels } from '../home/labels.ts';
+import type { Labels, NodeSets } from '../home/labels.ts';
 import { assertIntact, formatCheckedFile, type JsonField, parseJsonFile } from './json-file.ts';
 import {
   featureLevelMax,
@@ -113,7 +114,7 @@ export function newClusterFile(
   {
     conflicts = {},
     ...others
-  }: Pick<InitialConfiguration, 'conflicts' | 'pbft' | 'versionsAbove'> = {},
+  }: Pick<InitialConfiguration, 'conflicts' | 'latencies' | 'pbft' | 'versionsAbove'> = {},
 ): ClusterFile {
   const { members, settings } = file;
   const rules = Object.keys(conflicts).length === 0 ? {} : { conflicts };
@@ -138,8 +139,20 @@ export function withDetails(file: ClusterFile, member: Member, own: MemberDetail
 }
 
 /** All labels of a member, including its zone. */
-export function labelsOf({ details }: ClusterFile, { zone, storageId: id }: Member): Labels {
+export function labelsOf(
+  { details }: Pick<ClusterFile, 'details'>,
+  { zone, storageId: id }: Member,
+): Labels {
   return { ...(zone !== '' && { zone }), ...details?.[id]?.labels };
+}
+
+/** The nodes that have each label, such as `zone=eu`. */
+export function nodesByLabel(file: Pick<ClusterFile, 'members' | 'details'>): NodeSets {
+  const sets = new Map<string, string[]>();
+  for (const member of file.members)
+    for (const pair of Object.entries(labelsOf(file, member)))
+      sets.set(pair.join('='), [...(sets.get(pair.join('=')) ?? []), member.node]);
+  return sets;
 }
 
 /** Moves a member to `removed`. Returns `file` itself if there is no such member. */
@@ -266,6 +279,7 @@ function readOthers(field: JsonField): NonNullable<EtcdFacts['others']> {
 
 function readInitialConfiguration(field: JsonField): InitialConfiguration {
   const conflicts = field.at('conflicts').ifPresent(readRules);
+  const latencies = field.at('latencies').ifPresent(readLatencies);
   const members = readMembers(field.at('members'));
   const pbft = field.at('pbft').ifPresent((keys) => readSigningKeys(keys, members));
   const versionsAbove = field
@@ -276,9 +290,20 @@ function readInitialConfiguration(field: JsonField): InitialConfiguration {
     settings: readSettings(field.at('settings')),
     featureLevel: field.at('featureLevel').whole(features.baseline, featureLevelMax),
     ...(conflicts === null ? {} : { conflicts }),
+    ...(latencies === null ? {} : { latencies }),
     ...(pbft === null ? {} : { pbft }),
     ...(versionsAbove === null ? {} : { versionsAbove: logIndex(versionsAbove) }),
   };
+}
+
+export function readLatencies(field: JsonField): Latencies {
+  return field.list().map((each) => ({
+    zones: each
+      .at('zones')
+      .list()
+      .map((zone) => zone.text('the name of a zone', isZone)),
+    ms: each.at('ms').whole(0, limits.latencyMsMax),
+  }));
 }
 
 function readSigningKeys(

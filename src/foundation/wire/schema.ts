@@ -5,12 +5,14 @@
 // versions talk to each other, and new versions read old logs, so this order never changes. New
 // fields are added at the end, as `nullable`, `optional` or `withDefault`; older nodes ignore them.
 
+import type { Leaver } from '../../core/model/cluster-change.ts';
 import type { Configuration } from '../../core/model/configuration.ts';
 import {
   type ControlRow,
   type Departure,
   type DepartureKind,
   features,
+  type Leaders,
   type Member,
   type Settings,
 } from '../../core/model/control-row.ts';
@@ -481,15 +483,38 @@ export const lockHolder = struct<LockHolder>({
   value: lockValue,
   since: count,
 });
+
+const leaders = word<Leaders>({ together: 1, spread: 2 });
+
 const settings = struct<Settings>({
   replicationFactor: count,
   partitions: count,
   resolver: word({ lww: 1 }),
   deadNodeTimeoutMs: withDefault(count, limits.deadNodeTimeoutMs),
-  leaders: optional(word({ together: 1, spread: 2 })),
+  leaders: optional(leaders),
 });
 
 const departure = struct<Departure>({ node, how: departureKind, groups, epoch: count });
+
+const leaver = struct<Leaver>({ node, how: departureKind, storageId: optional(storageId) });
+
+/** The fields of the changes of a cluster, which are the same in requests and in log entries. */
+export const changeFields = {
+  join: { member, others: optional(members) },
+  leave: {
+    node,
+    how: departureKind,
+    force: flag,
+    storageId: optional(storageId),
+    others: optional(list(leaver, membersMax)),
+    keepsPlace: optional(flag),
+  },
+  configure: {
+    replicationFactor: nullable(count),
+    deadNodeTimeoutMs: nullable(count),
+    leaders: optional(leaders),
+  },
+};
 
 export const controlRow = union<ControlRow>({
   control: [

@@ -9,6 +9,7 @@ import { parseEvent } from '../../cluster/events.ts';
 import { isRunning } from '../../cluster/processes/node-process.ts';
 import { Tail, wholeLine } from '../../cluster/processes/tail.ts';
 import { ClusterEvents, conditionOf, serverRoles } from '../../cluster/status/cluster-events.ts';
+import { LoadTracker } from '../../cluster/status/load-tracker.ts';
 import { probeWithStatuses } from '../../cluster/status/probe.ts';
 import { recoverySteps } from '../../cluster/status/recovery.ts';
 import type { ClusterReport } from '../../cluster/status/report.ts';
@@ -18,7 +19,7 @@ import type { NodeStatus } from '../../core/model/status.ts';
 import type { Db, NodeAnswer } from '../../database/client/api.ts';
 import { type NodeRecord, rounded } from '../../database/events/node-events.ts';
 import { monotonicMs } from '../../database/node/clock.ts';
-import type { NodeState } from '../../database/status/reachability.ts';
+import { isDown, type NodeState } from '../../database/status/reachability.ts';
 import { isMissing } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import type { ClusterPaths } from '../../foundation/home/home.ts';
@@ -71,7 +72,7 @@ export async function* followTimeline(
 ): AsyncGenerator<readonly TimelineEvent[], void> {
   const db = await connectIfStore(cluster);
   try {
-    const follower = new Follower(cluster, db, options);
+    const follower = new Follower(cluster, db, options, new LoadTracker());
     while (!signal.aborted) {
       const events = await follower.next();
       if (events === null) {
@@ -167,6 +168,8 @@ class Follower {
   readonly #began = timelineMs();
   readonly #clusterState = new ClusterState();
   readonly #placement = new PlacementTracker();
+  /** Absent if the rounds are not regular, because a rate would then stay on display after it has ended. */
+  readonly #load: LoadTracker | undefined;
   readonly #clusterEvents: ClusterEvents;
   readonly #file: Tail;
   readonly #passages: Tail;
@@ -192,7 +195,8 @@ class Follower {
   readonly #checksHealth: boolean;
   readonly #marksGaps: boolean;
 
-  constructor(cluster: Cluster, db: Db | null, options: FollowOptions) {
+  constructor(cluster: Cluster, db: Db | null, options: FollowOptions, load?: LoadTracker) {
+    this.#load = load;
     this.#sampler = options.sampler;
     this.#checksHealth = options.checksHealth ?? true;
     this.#marksGaps = options.marksGaps ?? false;
@@ -423,7 +427,11 @@ class Follower {
     // For a user's servers, the health would only repeat the conditions of the nodes.
     if (hasRecords && hasHealth) lasting.push(healthEvent(report, t));
     if (hasRecords) lasting.push(...memberEvents(report, t));
-    if (kindOf(this.#cluster) === 'raft') lasting.push(...this.#placement.onReport(report, t));
+    if (kindOf(this.#cluster) === 'raft') {
+      const running = nodes.filter(({ state }) => !isDown(state)).map(({ name }) => name);
+      lasting.push(...this.#placement.onReport(report, t));
+      lasting.push(...(this.#load?.onStatuses(answers, running, t) ?? []));
+    }
     const news = lasting.filter((event) => this.#isNews(event));
     const end = this.#isInGap ? [{ t, kind: 'gap', phase: 'end' } as const] : [];
     this.#isInGap = false;

@@ -66,7 +66,8 @@ export async function parseLesson(text: string, file: string, id = file): Promis
   root.expectKeys([...headingKeys, 'conflicts', 'questions', 'task'], 'a lesson with `questions`');
   const heading = headingOf(root, file);
   const nodes = Array.from({ length: heading.nodes }, (_, at) => `node${at + 1}`);
-  const reader = new StepReader([...roles, 'all', ...nodes]);
+  const zones = heading.regions?.zones.map((zone) => `zone=${zone}`) ?? [];
+  const reader = new StepReader([...roles, 'all', ...nodes, ...zones]);
   const policy = root.maybe('conflicts')?.oneOf(conflictPolicies);
   const questions = root.at('questions').items('a list of questions');
   return {

@@ -83,7 +83,9 @@ async function askQuestions(
 ): Promise<OpenLesson['names']> {
   const { nodes, consensus, conflicts } = lesson;
   const settings =
-    consensus === 'pbft' ? { nodes, consensus } : { nodes, conflicts, deadNodeTimeout };
+    consensus === 'pbft'
+      ? { nodes, consensus }
+      : { nodes, conflicts, deadNodeTimeout, ...lesson.regions };
   await startTemporaryCluster(name, settings, { seed, limit, isTemporary: true });
   useCluster(name);
   const cluster = readCluster(clusterPaths(name));

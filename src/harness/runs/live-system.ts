@@ -3,7 +3,7 @@
 
 import { type Cluster, kindOf, readCluster } from '../../cluster/cluster.ts';
 import { connectTo, withConnection } from '../../cluster/connection.ts';
-import { joinNode } from '../../cluster/membership/join.ts';
+import { joinNodes } from '../../cluster/membership/join.ts';
 import { assertNotInterrupted, noProgress } from '../../cluster/wait-until.ts';
 import type { Db } from '../../database/client/api.ts';
 import {
@@ -121,7 +121,7 @@ class LiveSystem extends ProcessSystem implements StoreUnderTest {
 
   async join(name: string): Promise<void> {
     const limit = { timeoutMs: this.actionTimeoutMs, signal: this.#signal };
-    await joinNode(this.cluster, { name, labels: {}, wait: 'ready', limit }, noProgress);
+    await joinNodes(this.cluster, { names: [name], labels: {}, wait: 'ready', limit }, noProgress);
     this.cluster = readCluster(this.cluster.paths);
   }
 

@@ -11,7 +11,9 @@ import type { ConsensusName } from '../../core/model/configuration.ts';
 import { can } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
+import type { NodeSets } from '../../foundation/home/labels.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
+import { nodesByLabel } from '../../foundation/wire/cluster-file.ts';
 import {
   needsLink,
   type ProcessAction,
@@ -55,6 +57,10 @@ export class ProcessSystem implements SystemUnderTest {
 
   get nodes(): readonly string[] {
     return this.cluster.nodes;
+  }
+
+  get labels(): NodeSets {
+    return nodesByLabel(this.cluster.file);
   }
 
   nowMs(): number {

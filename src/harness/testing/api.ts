@@ -41,6 +41,10 @@ export interface StartOptions {
   readonly replication?: number;
   /** What happens to concurrent writes at `one`, by key prefix. Default: the latest wins. */
   readonly conflicts?: ConflictRules;
+  /** Zones for the nodes, assigned in turn. The copies of a key are in different zones. */
+  readonly zones?: readonly string[];
+  /** The one-way delay between zones, such as `40ms` or `us-eu=40ms,us-ap=90ms,eu-ap=120ms`. */
+  readonly latency?: string;
   /** Labels for the nodes. The values of `{ role: 'worker,cache' }` are assigned in turn. */
   readonly labels?: Readonly<Record<string, string>>;
   /** Also serve Redis clients, at `redisUrl`. */
@@ -134,13 +138,17 @@ export interface TestCluster extends AsyncDisposable {
    */
   warnings(): Promise<readonly FaultWarning[]>;
 
-  /** Adds a node and moves its share of the data to it. Returns its name. */
+  /**
+   * Adds a node, or `count` of them, and moves their share of the data to them. Returns a target for the new
+   * nodes, such as `node4` or `node4,node5`.
+   */
   join(options?: {
+    readonly count?: number;
     readonly name?: string;
     readonly zone?: string;
     readonly labels?: Readonly<Record<string, string>>;
   }): Promise<string>;
-  /** Removes a node after moving its data. With `force`, even if it is down. */
+  /** Removes the nodes of a target after moving their data. With `force`, even if they are down. */
   leave(node: string, options?: { readonly force?: boolean }): Promise<void>;
   /** Starts a node that is down with an empty disk, and copies its data back to it. */
   replace(node: string): Promise<void>;

@@ -38,7 +38,6 @@ const amount = typeCheck("a number or a string such as '10KB' or '30%'", isStrin
 const otherSettings = {
   partitions: aNumber,
   leaders: aString,
-  zones: anArray,
   deadNodeTimeout: milliseconds,
 };
 
@@ -58,6 +57,8 @@ const startOptions = optionsOf<StartOptions>({
   consensus: oneOf(consensusNames),
   replication: aNumber,
   conflicts: anObject,
+  zones: anArray,
+  latency: aString,
   labels: anObject,
   redis: aBoolean,
   bug: aString,
@@ -83,7 +84,7 @@ export const checks = {
   killOptions: optionsOf({ loseUnsynced: aBoolean }),
   splitOptions: optionsOf<SplitOptions>({ oneWay: aBoolean, reset: aBoolean }),
   isolateOptions: optionsOf({ reset: aBoolean }),
-  joinOptions: optionsOf({ name: aString, zone: aString, labels: anObject }),
+  joinOptions: optionsOf({ count: aNumber, name: aString, zone: aString, labels: anObject }),
   leaveOptions: optionsOf({ force: aBoolean }),
   messageKind: oneOf(messageKinds),
   diskFault: oneOf(['slow', 'full']),

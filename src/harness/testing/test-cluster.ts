@@ -15,8 +15,9 @@ import {
   shapeNamed,
 } from '../../cluster/faults/target.ts';
 import type { FaultWarning } from '../../cluster/faults/warning.ts';
-import { joinNode } from '../../cluster/membership/join.ts';
-import { leaveCluster, replaceNode } from '../../cluster/membership/leave.ts';
+import { joinNodes } from '../../cluster/membership/join.ts';
+import { leaveCluster } from '../../cluster/membership/leave.ts';
+import { replaceNode } from '../../cluster/membership/replace.ts';
 import type { Reaper } from '../../cluster/processes/child-process.ts';
 import { gatewaysOf, runningGateway } from '../../cluster/processes/gateways.ts';
 import { actOnNodes, type NodeAction } from '../../cluster/processes/node-actions.ts';
@@ -33,7 +34,8 @@ import type { Corruption, LossRule, MessageKind } from '../../foundation/faults/
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { flakyLinks, onLinks, slowLinks } from '../../foundation/faults/proxy/settings.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
-import { checkLabels, type Labels } from '../../foundation/home/labels.ts';
+import { checkLabels } from '../../foundation/home/labels.ts';
+import { ranges } from '../../foundation/home/settings.ts';
 import { aString, isObject, wrongArgument } from '../../foundation/input/arguments.ts';
 import { formatDuration } from '../../foundation/units.ts';
 import { withVerdict } from '../../timeline/verdict.ts';
@@ -337,17 +339,36 @@ export class LiveTestCluster implements TestCluster {
     return crashes;
   }
 
-  async join(options: { name?: string; zone?: string; labels?: Labels } = {}): Promise<string> {
+  async join(options: Parameters<TestCluster['join']>[0] = {}): Promise<string> {
     checks.joinOptions(options, 'options', 'join');
+    if (options.zone !== undefined && (options.labels?.zone ?? options.zone) !== options.zone)
+      throw wrongArgument('join: zone', 'the same as the label zone', options.zone);
     const labels = checkLabels({ ...options.labels, ...(options.zone && { zone: options.zone }) });
-    const wanted = { name: options.name ?? null, labels, wait: 'ready', limit: moveLimit } as const;
-    return (await forCaller(joinNode(this.#cluster, wanted, noProgress))).node;
+    const { name, count } = options;
+    if (
+      count !== undefined &&
+      (name !== undefined || !Number.isInteger(count) || count < 1 || count > ranges.nodes.max)
+    )
+      throw wrongArgument(
+        'join: count',
+        `a whole number from 1 to ${ranges.nodes.max}, without a name`,
+        count,
+      );
+    const wanted = {
+      names: name?.split(',') ?? [],
+      count,
+      labels,
+      wait: 'ready',
+      limit: moveLimit,
+    } as const;
+    const { nodes } = await forCaller(joinNodes(this.#cluster, wanted, noProgress));
+    return nodes.map(({ node }) => node).join();
   }
 
   async leave(node: string, options: { force?: boolean } = {}): Promise<void> {
     aString(node, 'node', 'leave');
     checks.leaveOptions(options, 'options', 'leave');
-    const wanted = { node, force: options.force ?? false, limit: moveLimit };
+    const wanted = { words: [node], force: options.force ?? false, limit: moveLimit };
     await forCaller(leaveCluster(this.#cluster, wanted, noProgress));
   }
 

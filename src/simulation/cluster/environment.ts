@@ -4,12 +4,15 @@
 import type { Bootstrap } from '../../core/contract.ts';
 import type { Member } from '../../core/model/control-row.ts';
 import { tick } from '../../core/model/ids.ts';
+import { longestLatencyMs } from '../../core/model/latencies.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { Random } from '../../core/model/random.ts';
 import { checksum } from '../../foundation/wire/frame.ts';
 import { newVerify, type Verify } from '../../foundation/wire/seals.ts';
+import { newestRow } from './checks/placement.ts';
 import { SimulatedClients } from './clients/clients.ts';
-import { isElastic, Operator, QuorumGuard } from './clients/operator.ts';
+import { isElastic, Operator } from './clients/operator.ts';
+import { QuorumGuard } from './clients/quorum-guard.ts';
 import { SimulatedDisk } from './machines/disk.ts';
 import { bootstrapOf, SimulatedClusterFile, storageOf } from './machines/initial-cluster.ts';
 import { defaultEpochMs, globalTimeMs, Machine, Machines, Schedule } from './machines/machine.ts';
@@ -78,6 +81,7 @@ export class Environment {
       limits: { ...limits, ...plan.limits },
       partitions: plan.partitions,
       pbft: plan.pbft !== undefined,
+      latencyMs: longestLatencyMs(plan.latencies),
       wallMs: () => globalTimeMs(this.now, limits.tickMs, epochMs),
     });
     this.operator = new Operator({
@@ -88,6 +92,8 @@ export class Environment {
       random: random.stream('operator'),
       mayLose: (node) => !elastic || quorumGuard.mayLose(node, this.machines),
       isElastic: elastic,
+      zones: plan.zones ?? [],
+      readRow: () => newestRow({ machines: this.machines.current, partitions: plan.partitions }),
     });
     this.nemesis = new TickNemesis({
       faults: plan.faults,
@@ -99,6 +105,11 @@ export class Environment {
       random: random.stream('nemesis'),
     });
     for (const member of bootstrap.members) this.machines.add(member);
+  }
+
+  /** The members in the cluster file. */
+  get members(): readonly Member[] {
+    return this.#file.members;
   }
 
   async start(): Promise<void> {

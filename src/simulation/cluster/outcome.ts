@@ -14,6 +14,7 @@ export const invariantNames = [
   'configuration-change',
   'learner-before-voter',
   'early-release',
+  'placement',
   'commit-in-own-term',
   'state-machine-safety',
   'commit-monotonic',

@@ -6,12 +6,16 @@ import type { ConsensusName } from '../../core/model/configuration.ts';
 import { featureLevelOfThisBuild } from '../../core/model/control-row.ts';
 import { nodeId, tick } from '../../core/model/ids.ts';
 import { pbftBounds } from '../../core/pbft/contract.ts';
+import { firstBy, sharedZoneCount } from '../../core/placement/ring.ts';
 import type { Db } from '../../database/client/api.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { queryMs } from '../../database/client/database.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { type Effect, type Fault, isStreamEffect } from '../../foundation/faults/fault.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
+import type { NodeSets } from '../../foundation/home/labels.ts';
+import { parseLatencies } from '../../foundation/home/latencies.ts';
+import { nodesByLabel } from '../../foundation/wire/cluster-file.ts';
 import type { PassageListener } from '../../timeline/passage.ts';
 import { capabilitiesFor, playScenario } from '../../verification/scenarios/player.ts';
 import type { Scenario, ScenarioHeader } from '../../verification/scenarios/scenario.ts';
@@ -96,10 +100,17 @@ export function onSimulatedSystem(
 }
 
 export function planOf(
-  { nodes, consensus, conflicts = {} }: Pick<Script, 'nodes' | 'consensus' | 'conflicts'>,
+  {
+    nodes,
+    consensus,
+    conflicts = {},
+    regions,
+  }: Pick<Script, 'nodes' | 'consensus' | 'conflicts' | 'regions'>,
   seed: string,
 ): Plan {
   const isPbft = consensus === 'pbft';
+  const latencies =
+    regions?.latency === undefined ? null : parseLatencies(regions.latency, regions.zones);
   return {
     schema: 1,
     seed,
@@ -111,10 +122,13 @@ export function planOf(
     resolver: 'lww',
     conflicts,
     leaders: 'together',
+    ...(regions && { zones: regions.zones }),
+    ...(latencies && { latencies }),
     deadNodeTimeoutMs,
     featureLevel: featureLevelOfThisBuild,
     limits: {},
-    network: { delayMin: 0, delayMax: 2, loss: 0, dup: 0, reorder: 0 },
+    // Random delays of whole ticks would hide what the latencies cost.
+    network: { delayMin: 0, delayMax: latencies ? 0 : 2, loss: 0, dup: 0, reorder: 0 },
     disk: { delayMin: 0, delayMax: 1 },
     pace: { lazy: 0 },
     clocks: { offMsMax: day, clientsOffMs: [] },
@@ -142,6 +156,10 @@ export class SimulatedSystem implements StoreUnderTest {
     this.consensus = consensus;
     this.db = environment.clients.open({ name: 'scenario' });
     this.nodes = memberNames(environment.machines.current.length);
+  }
+
+  get labels(): NodeSets {
+    return nodesByLabel(this.#environment);
   }
 
   async connect(): Promise<Db> {
@@ -209,7 +227,9 @@ export class SimulatedSystem implements StoreUnderTest {
   }
 
   async join(node: string): Promise<void> {
-    const fault = { kind: 'join', node: nodeId(node), zone: '', at: tick(0) } as const;
+    const { members } = this.#environment;
+    const { zone = '' } = firstBy(members, (each) => [sharedZoneCount(each, members)]) ?? {};
+    const fault = { kind: 'join', node: nodeId(node), zone, at: tick(0) } as const;
     this.#environment.operator.start({ fault, id: 0 });
     this.nodes = [...this.nodes, node];
     const isInPlace = async (): Promise<boolean> => {

@@ -14,6 +14,11 @@ import { recipeNames } from '../../foundation/package.ts';
 import { parseDuration, parseDurationUpTo } from '../../foundation/units.ts';
 import { Args, Flags } from './command.ts';
 
+export const viaFlag = Flags.string({
+  description: 'send requests to this node, or to one with a label such as zone=eu',
+  helpValue: 'NODE',
+});
+
 export const clusterFlag = {
   name: Flags.string({
     description: 'cluster (default: DSYS_CLUSTER, ./dsys.yaml, dsys use)',
@@ -167,7 +172,7 @@ export const dataFlags = (method: DataMethod) => ({
     // Without this, the help would show the variable's value at the time of the build.
     defaultHelp: async () => 'quorum' as const,
   }),
-  via: Flags.string({ description: 'send the request to this node', helpValue: 'NODE' }),
+  via: viaFlag,
   timeout: timeFlag({ description: 'how long to wait (default: 1s for reads, 2s for writes)' }),
 });
 

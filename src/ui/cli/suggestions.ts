@@ -97,8 +97,7 @@ export function suggestForArguments(
   if (args.some((word) => word.startsWith('-'))) return null;
   const level = /^(?:get|del) (one|quorum|all)$/i.exec(`${command} ${args.slice(1)}`)?.[1];
   if (level) return askIfMeant(command, first, '--consistency', level, ...flags);
-  // In `leave node 2`, the two words name one node.
-  if (['join', 'leave', 'get', 'del'].includes(command) && first !== 'node') {
+  if (['get', 'del'].includes(command)) {
     const steps = args.flatMap((word) => [' && ', dsys`${command} ${word} ${flags}`]);
     return ['use one command for each: ', ...steps.slice(1)];
   }

@@ -48,8 +48,8 @@ const allowedFlags = [
   'behind bug canary candidate check clients conflicts connections consensus consistency',
   'containing context count dead-node-timeout del direction dry-run duration engine exit-code faults',
   'fence follow for force from get half-open hold how if-version initial isolation jitter key keyed',
-  'keys kind label leaders lease levels limit lose lose-unsynced memory mermaid model nodes one-way op',
-  'operation partitions port prefix put rate redis replicas replication reset reverse seed settle signal',
+  'keys kind label latency leaders lease levels limit lose lose-unsynced memory mermaid model nodes one-way',
+  'op operation partitions port prefix put rate redis replicas replication reset reverse seed settle signal',
   'slice stop tail target timeout times ttl value-bytes verbose via view wait wait-healthy',
   'window yes zones',
 ].flatMap((line) => line.split(' '));

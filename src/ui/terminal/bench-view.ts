@@ -3,6 +3,7 @@
 import type { BenchPlan, BenchResult } from '../../cluster/bench/bench.ts';
 import type { LevelResult } from '../../cluster/bench/consistency-levels.ts';
 import { formatDuration } from '../../foundation/units.ts';
+import { barChart } from './bar-chart.ts';
 import { type Column, columns } from './columns.ts';
 
 export function benchLines(
@@ -37,22 +38,19 @@ const levelMs = (value: number): string => `${value < 10 ? value.toFixed(2) : va
 const table: readonly Column<LevelResult>[] = [
   { title: 'LEVEL', cell: ({ level }) => level },
   { title: 'CLUSTER', cell: ({ isQuiet }) => (isQuiet ? 'quiet' : 'faults') },
+  { title: 'LEADER', cell: ({ leader }) => leader ?? '-' },
   { title: 'OPS/S', align: right, cell: ({ throughput }) => String(throughput) },
-  { title: 'P50', align: right, cell: ({ p50Ms }) => levelMs(p50Ms) },
-  { title: 'P99', align: right, cell: ({ p99Ms }) => levelMs(p99Ms) },
+  { title: 'PUT P50', align: right, cell: ({ putP50Ms }) => levelMs(putP50Ms) },
+  { title: 'GET P50', align: right, cell: ({ getP50Ms }) => levelMs(getP50Ms) },
+  { title: 'P99', align: right, dropOrder: 1, cell: ({ p99Ms }) => levelMs(p99Ms) },
   { title: 'FAILED', align: right, cell: ({ failed, unknown }) => String(failed + unknown) },
-  { title: 'STALE READS', align: right, cell: ({ stale }) => String(stale) },
+  { title: 'STALE', align: right, cell: ({ stale }) => String(stale) },
   { title: 'CONFLICTS', align: right, cell: ({ conflicts }) => String(conflicts) },
 ];
 
 export function levelsLines(results: readonly LevelResult[]): Promise<string[]> {
   return columns([...results], [...table]);
 }
-
-const width = 720;
-const rowHeight = 26;
-const labelWidth = 130;
-const barWidth = 420;
 
 interface Panel {
   readonly title: string;
@@ -62,6 +60,8 @@ interface Panel {
 
 const panels: readonly Panel[] = [
   { title: 'operations per second', amountOf: ({ throughput }) => throughput, textOf: String },
+  { title: 'median of writes', amountOf: ({ putP50Ms }) => putP50Ms, textOf: levelMs },
+  { title: 'median of reads', amountOf: ({ getP50Ms }) => getP50Ms, textOf: levelMs },
   { title: 'slowest 1 % take at least', amountOf: ({ p99Ms }) => p99Ms, textOf: levelMs },
   {
     title: 'stale reads',
@@ -75,43 +75,16 @@ const panels: readonly Panel[] = [
   },
 ];
 
-/** Draws the results as an SVG chart that is readable on light and dark pages. */
 export function levelsChart(results: readonly LevelResult[]): string {
-  const panelHeight = (results.length + 1) * rowHeight + 18;
-  const height = panels.length * panelHeight + 20;
-  const body = panels.map((panel, at) => panelOf(panel, results, 20 + at * panelHeight));
-  return [
-    '<svg xmlns="http://www.w3.org/2000/svg" font-family="system-ui, sans-serif" font-size="13"',
-    `  viewBox="0 0 ${width} ${height}">`,
-    '<title>What a consistency level costs</title>',
-    `<rect width="${width}" height="${height}" rx="8" fill="#ffffff"/>`,
-    ...body,
-    '</svg>',
-    '',
-  ].join('\n');
-}
-
-function panelOf(
-  { title, amountOf, textOf }: Panel,
-  results: readonly LevelResult[],
-  top: number,
-): string {
-  const most = Math.max(1e-9, ...results.map(amountOf));
-  const rows = results.map((result, at) => {
-    const y = top + (at + 1) * rowHeight;
-    const value = amountOf(result);
-    const length = Math.round((barWidth * value) / most);
-    const label = `${result.level}, ${result.isQuiet ? 'quiet' : 'faults'}`;
-    const fill = result.isQuiet ? '#2563eb' : '#d97706';
-    return [
-      `<text x="20" y="${y + 4}" fill="#374151">${label}</text>`,
-      `<rect x="${labelWidth}" y="${y - 9}" width="${Math.max(1, length)}" height="16" rx="3"`,
-      ` fill="${fill}"/>`,
-      `<text x="${labelWidth + length + 8}" y="${y + 4}" fill="#374151">${textOf(value)}</text>`,
-    ].join('');
-  });
-  return [
-    `<text x="20" y="${top + 6}" fill="#111827" font-weight="600">${title}</text>`,
-    ...rows,
-  ].join('\n');
+  const barsOf = ({ amountOf, textOf }: Panel) =>
+    results.map((result) => ({
+      label: `${result.level}, ${result.isQuiet ? 'quiet' : 'faults'}`,
+      value: amountOf(result),
+      text: textOf(amountOf(result)),
+      isMarked: !result.isQuiet,
+    }));
+  return barChart(
+    'What a consistency level costs',
+    panels.map((panel) => ({ title: panel.title, bars: barsOf(panel) })),
+  );
 }

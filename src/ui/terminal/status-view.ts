@@ -11,6 +11,7 @@ import type {
   NodeReport,
 } from '../../cluster/status/report.ts';
 import { formatLabels } from '../../foundation/home/labels.ts';
+import { formatLatencies } from '../../foundation/home/latencies.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { count } from '../../foundation/phrases.ts';
 import { exactDuration, formatAge } from '../../foundation/units.ts';
@@ -38,6 +39,7 @@ export async function statusLines(report: ClusterReport, palette: Palette): Prom
     ...controlLines(report, palette),
     ...dataLines(report),
     ...(report.cluster.endpoints ? [`ETCD   ${report.cluster.endpoints.join(',')}`] : []),
+    ...latencyLines(report),
     ...coordinationLines(report),
     ...gatewayLines(report, palette),
     ...(report.aheadMs === 0
@@ -47,6 +49,11 @@ export async function statusLines(report: ClusterReport, palette: Palette): Prom
     ...faultLines(report, palette),
     ...crashSummary(report, palette),
   ];
+}
+
+function latencyLines({ cluster: { latencies = [] } }: ClusterReport): string[] {
+  const links = latencies.map((link) => oneLine(formatLatencies([link])));
+  return links.length === 0 ? [] : [`ZONES  latency ${links.join(' ')} (one way)`];
 }
 
 /** A node that ended without a reason was probably killed, so the end of its log explains nothing. */

@@ -1,7 +1,8 @@
-// What the words of a scenario stand for: `leader`, `follower`, `node2`, and the names that steps have given
-// with `as` to a node, a term or a lock.
+// What the words of a scenario stand for: `leader`, `follower`, `node2`, `zone=eu`, and the names that steps
+// have given with `as` to a node, a term or a lock.
 
 import { DsysError } from '../../foundation/errors.ts';
+import { expectLabel, isLabel } from '../../foundation/home/labels.ts';
 import {
   leaderOf,
   placeOf,
@@ -49,13 +50,24 @@ export class Bindings {
   async choose(step: Step): Promise<readonly string[]> {
     if (step.subject === 'all') return this.#system.nodes;
     const nodes: string[] = [];
-    for (const word of step.subject.split(' ')) nodes.push(await this.node(word, step.options.of));
+    for (const word of step.subject.split(' '))
+      nodes.push(
+        ...(isLabel(word) ? this.#labeled(word) : [await this.node(word, step.options.of)]),
+      );
     this.remember(step, nodes[0] ?? '');
     return nodes;
   }
 
-  /** Resolves a word to a node. For the word `replica`, `key` says whose replica is meant. */
+  /**
+   * Resolves a word to a node. For the word `replica`, `key` says whose replica is meant. Of the nodes with a
+   * label, one that responds is preferred.
+   */
   async node(word: string, key = ''): Promise<string> {
+    if (isLabel(word)) {
+      const labeled = this.#labeled(word);
+      const up = labeled.length > 1 ? await respondingNodes(this.#system) : [];
+      return labeled.find((node) => up.includes(node)) ?? labeled[0] ?? '';
+    }
     const { nodes } = this.#system;
     // If no node is called `node2`, that word means the second node. After nodes have left and joined, its
     // real name may be node4, for example.
@@ -66,8 +78,12 @@ export class Bindings {
     throw new DsysError({
       code: 'node-not-found',
       message: `the scenario names "${word}", but the nodes are ${nodes.join(', ')}`,
-      hint: 'use a node, leader, follower, or a name that an earlier step gave with `as`',
+      hint: 'use a node, a label, leader, follower, or a name that an earlier step gave with `as`',
     });
+  }
+
+  #labeled(label: string): readonly string[] {
+    return expectLabel(label, this.#system.labels ?? new Map());
   }
 
   async #waitFor(role: string, key: string): Promise<string | null> {

@@ -21,6 +21,9 @@ import type { Step, StepOf, StepResult } from './scenario.ts';
 /** A short TTL, so that nobody waits long for a frozen lock holder. */
 const lockTtlMs = 2000;
 const lockWaitMs = 30_000;
+const measuredWrites = 3;
+/** `expect` compares the time of `measure` after it was rounded down to a multiple of this. */
+const measuredStepMs = 100;
 /** The check has no time limit, so that a seed gets the same verdict on every machine. */
 const budget = { memoryBytesMax: 100_000_000, isOver: () => false };
 
@@ -32,7 +35,7 @@ const failures: Readonly<Partial<Record<ErrorCode, string>>> = {
   'condition-failed': 'conflict',
 };
 
-type Request = Exclude<StepOf<'call'>['verb'], 'check'>;
+type Request = Exclude<StepOf<'call'>['verb'], 'check' | 'measure'>;
 
 export class ScenarioClients {
   readonly #system: StoreUnderTest;
@@ -64,6 +67,7 @@ export class ScenarioClients {
     const how = { ...this.#optionsOf(step), ...(via !== null && { via }) };
     const asked = askedOf(step, how);
     try {
+      if (verb === 'measure') return { asked, ...(await this.#measure(step.subject, db, how)) };
       return { asked, found: await this.#send({ ...step, verb }, db, how) };
     } catch (cause) {
       if (!(cause instanceof DsysError) || cause.code === 'unsupported') throw cause;
@@ -103,6 +107,18 @@ export class ScenarioClients {
         // Closing the client stops the renewal of its lease without releasing the lock.
         return ok((await this.#clientOf(step.subject)).close());
     }
+  }
+
+  /** A busy machine only makes writes slower, so the fastest of several shows what the network costs. */
+  async #measure(key: string, db: Db, how: ReadOptions): Promise<Omit<StepResult, 'asked'>> {
+    let fastestMs = Number.POSITIVE_INFINITY;
+    for (let number = 1; number <= measuredWrites; number++) {
+      const startedAt = this.#system.nowMs();
+      await db.put(key, String(number), how);
+      fastestMs = Math.min(fastestMs, this.#system.nowMs() - startedAt);
+    }
+    const found = `${Math.floor(fastestMs / measuredStepMs) * measuredStepMs}ms`;
+    return { found, shown: `a write takes ${Math.round(fastestMs)} ms` };
   }
 
   #recorded(db: Db, client: string): Db {

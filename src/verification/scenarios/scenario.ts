@@ -5,7 +5,8 @@
 import { type ConsensusName, consensusNames, isPbftSize } from '../../core/model/configuration.ts';
 import { nodeId } from '../../core/model/ids.ts';
 import { corruptions } from '../../foundation/faults/fault.ts';
-import { parseDelta, parseWhole, ranges } from '../../foundation/home/settings.ts';
+import { parseLatencies } from '../../foundation/home/latencies.ts';
+import { parseDelta, parseWhole, parseZones, ranges } from '../../foundation/home/settings.ts';
 import { readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
 import { readTemplate } from '../../foundation/package.ts';
 import { parseDuration } from '../../foundation/units.ts';
@@ -19,6 +20,8 @@ export interface ScenarioHeader {
   readonly nodes: number;
   /** The consensus algorithm that the scenario needs, or null if any will do. */
   readonly consensus: ConsensusName | null;
+  /** Settings for a cluster that is created for the scenario, as in dsys.yaml. */
+  readonly regions?: { readonly zones: readonly string[]; readonly latency?: string };
 }
 
 export interface Scenario extends ScenarioHeader {
@@ -43,7 +46,7 @@ export interface Step {
 interface Options extends FaultOptions {
   readonly value?: string;
   readonly consistency?: 'one' | 'quorum' | 'all';
-  /** The node to send the request to, by name or role. */
+  /** The node to send the request to, by name, label or role. */
   readonly via?: string;
   readonly ifVersion?: number;
   /** The holder of a lock, whose token is sent along. */
@@ -95,6 +98,7 @@ const families = {
     put: ['value', 'ifVersion', 'in', ...data],
     get: ['in', ...data],
     vector: data,
+    measure: data,
     del: data,
     incr: ['value', ...data],
     conflicts: asks,
@@ -135,7 +139,7 @@ export function isOf<Of extends Family>(step: Step, family: Of): step is StepOf<
 /** Returns the first key that the steps are about, if there is one. */
 export function findKey(steps: readonly Step[]): string | undefined {
   return steps.find(({ verb }) =>
-    ['put', 'get', 'vector', 'del', 'incr', 'replicas'].includes(verb),
+    ['put', 'get', 'measure', 'vector', 'del', 'incr', 'replicas'].includes(verb),
   )?.subject;
 }
 
@@ -172,7 +176,7 @@ export async function parseScenario(text: string, file: string): Promise<Scenari
 }
 
 export const proseKeys = ['name', 'about', 'say', 'why'];
-export const headingKeys = ['name', 'about', 'nodes', 'consensus'];
+export const headingKeys = ['name', 'about', 'nodes', 'consensus', 'zones', 'latency'];
 
 export function headingOf(root: YamlValue, file: string): ScenarioHeader {
   const consensus = root.maybe('consensus')?.oneOf(consensusNames) ?? null;
@@ -183,7 +187,31 @@ export function headingOf(root: YamlValue, file: string): ScenarioHeader {
   if (consensus === 'pbft' && !isPbftSize(nodes))
     size.fail(`a PBFT cluster has 4 or 7 nodes, not ${nodes}`);
   const name = root.maybe('name')?.text() ?? file;
-  return { name, about: root.maybe('about')?.text() ?? '', nodes, consensus };
+  return {
+    name,
+    about: root.maybe('about')?.text() ?? '',
+    nodes,
+    consensus,
+    ...regionsOf(root, consensus),
+  };
+}
+
+function regionsOf(
+  root: YamlValue,
+  consensus: ConsensusName | null,
+): Pick<ScenarioHeader, 'regions'> {
+  const zones =
+    root
+      .maybe('zones')
+      ?.oneOrMore()
+      .flatMap((each) => each.parsed(parseZones)) ?? [];
+  if (zones.length > 0 && consensus === 'pbft')
+    root.at('zones').fail('a PBFT cluster has no zones');
+  const latency = root.maybe('latency');
+  latency?.parsed((text) => parseLatencies(text, zones));
+  return zones.length === 0
+    ? {}
+    : { regions: { zones, ...(latency && { latency: latency.text() }) } };
 }
 
 const whole = (text: string): number => parseWhole(text, { min: 0, max: Number.MAX_SAFE_INTEGER });

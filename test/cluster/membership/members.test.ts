@@ -9,15 +9,14 @@ import { type Cluster, changeCluster } from '../../../src/cluster/cluster.ts';
 import { createCluster } from '../../../src/cluster/lifecycle/create.ts';
 import { portsOf } from '../../../src/cluster/lifecycle/start.ts';
 import { isMemberLocked, lockMember } from '../../../src/cluster/lock-files.ts';
+import { draftJoin, draftReplacement } from '../../../src/cluster/membership/drafts.ts';
+import { removedWhileJoining } from '../../../src/cluster/membership/join.ts';
 import {
-  draftJoin,
-  draftReplacement,
   isJoining,
   joiningMember,
   markJoined,
-  removedWhileJoining,
   removeNode,
-} from '../../../src/cluster/membership/join.ts';
+} from '../../../src/cluster/membership/member-files.ts';
 import { blocksOf, portsOfAddresses } from '../../../src/cluster/ports/port-blocks.ts';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import { clusterPaths, nodePaths } from '../../../src/foundation/home/home.ts';

@@ -250,7 +250,7 @@ function forwardingOf(incarnationNumber: number) {
   });
   const raft = { leader: nodeId('node2'), isLeader: false };
   const replica = { raft, dropped: false, hasLeftGroup: false } as unknown as Replica;
-  const route = new Route(groupId(1), new Replicas(), replica);
+  const route = new Route(groupId(1), { replicas: new Replicas(), latencyMsTo: () => 0 }, replica);
   return { forwarding, outbox, calls, replica: route, executed };
 }
 

@@ -84,7 +84,7 @@ describe('quorum', () => {
     expect(refusalOf(world.answer(read.id) as Result).effect).toBe('none');
     world.heal();
     world.run(100);
-    expect(world.get(next, key)).toBe('new');
+    expect(world.get(next, key, { forward: true })).toBe('new');
   });
 
   it('reports a write as unknown, not failed, if the leader that proposed it is cut off until the timeout', () => {

@@ -10,6 +10,7 @@ import type {
   Member,
   Settings,
 } from '../../../src/core/model/control-row.ts';
+import { featureLevelOfThisBuild } from '../../../src/core/model/control-row.ts';
 import { groupId, incarnation, nodeId, storageId } from '../../../src/core/model/ids.ts';
 import { planPlacement } from '../../../src/core/placement/planner.ts';
 import { hashText } from '../../../src/foundation/wire/key-hash.ts';
@@ -53,7 +54,11 @@ export function createControl({
   const { replicationFactor, partitions } = settings;
   const members = names.map((name) => member(name));
   const request = { current: [], members, replicationFactor, partitions };
-  const placement = planPlacement({ ...request, hash: hashText });
+  const placement = planPlacement({
+    ...request,
+    featureLevel: featureLevelOfThisBuild,
+    hash: hashText,
+  });
   return new Control({
     birth: { members, settings, featureLevel, epoch: 1, placement },
     plan: (asked) => planPlacement({ ...asked, hash: hashText }),

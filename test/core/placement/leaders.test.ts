@@ -3,7 +3,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
-import { Draft, leadingOrder, spreadLeads } from '../../../src/core/placement/planner.ts';
+import { leadingOrder } from '../../../src/core/placement/leaders.ts';
+import { Draft, spreadLeads } from '../../../src/core/placement/planner.ts';
 import { hashText } from '../../../src/foundation/wire/key-hash.ts';
 
 const names = ['a', 'b', 'c', 'd', 'e'];

@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { features } from '../../../src/core/model/control-row.ts';
 import { placeAll } from '../../../src/core/placement/partition-table.ts';
-import { controlVotersMax, electorate } from '../../../src/core/placement/planner.ts';
+import { controlVotersMax, electorate } from '../../../src/core/placement/voters.ts';
 import { hashText } from '../../../src/foundation/wire/key-hash.ts';
 import { membersOf } from './tables.ts';
 
@@ -58,7 +58,9 @@ describe('the initial placement', () => {
     for (const nodes of [1, 2, 3, 4, 5, 9]) {
       const zones = ['a', 'a', 'b'];
       const members = membersOf(nodes, zones);
-      expect(place(nodes, { zones })[0]).toEqual(electorate({ current: [], members }));
+      expect(place(nodes, { zones })[0]).toEqual(
+        electorate({ current: [], members, featureLevel: 2 }),
+      );
     }
   });
 

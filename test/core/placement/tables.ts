@@ -1,5 +1,6 @@
 // Calculations on placements that the tests of the planner use. They are as simple as possible.
 
+import { featureLevelOfThisBuild } from '../../../src/core/model/control-row.ts';
 import { type NodeId, nodeId } from '../../../src/core/model/ids.ts';
 import { planPlacement } from '../../../src/core/placement/planner.ts';
 import type { PlacementTable, RingMember } from '../../../src/core/placement/ring.ts';
@@ -12,7 +13,7 @@ export interface Setting {
 }
 
 export const plan = (current: PlacementTable, setting: Setting): PlacementTable =>
-  planPlacement({ current, ...setting, hash: hashText });
+  planPlacement({ current, featureLevel: featureLevelOfThisBuild, ...setting, hash: hashText });
 
 /** node1, node2 and so on, which use the given zones in turn. Without zones by default. */
 export const membersOf = (count: number, zones: readonly string[] = ['']): readonly RingMember[] =>

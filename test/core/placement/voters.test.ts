@@ -3,11 +3,15 @@
 
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { features } from '../../../src/core/model/control-row.ts';
 import { nodeId } from '../../../src/core/model/ids.ts';
-import { controlVotersOf, electorate } from '../../../src/core/placement/planner.ts';
 import type { RingMember } from '../../../src/core/placement/ring.ts';
+import { electorate as choose, controlVotersOf } from '../../../src/core/placement/voters.ts';
 import { membersOf, zonesOf } from './tables.ts';
 
+/** By the rules that every version has. zones.test.ts has the rest. */
+const electorate = (options: Omit<Parameters<typeof choose>[0], 'featureLevel'>) =>
+  choose({ ...options, featureLevel: features.elasticity });
 const nodes = (...names: string[]) => names.map(nodeId);
 
 describe('the number of voters', () => {

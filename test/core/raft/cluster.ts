@@ -83,6 +83,7 @@ export interface ClusterOptions {
   readonly disks?: Readonly<Record<string, Disk>>;
   /** See `lateMembers` of RaftOptions. */
   readonly isMajorityFirst?: boolean;
+  readonly latencyMsTo?: (node: NodeId) => number;
 }
 
 export class Cluster {
@@ -106,6 +107,7 @@ export class Cluster {
   observe: (member: Member) => void = () => {};
   readonly #chunkRows: number;
   readonly #isMajorityFirst: boolean;
+  readonly #latencyMsTo: ClusterOptions['latencyMsTo'];
   /** Ticks since the start. */
   #now = 0;
 
@@ -114,6 +116,7 @@ export class Cluster {
     const configuration = options.configuration ?? voters(...names);
     this.random = seededRandom(options.seed ?? 'cluster');
     this.#chunkRows = options.chunkRows ?? 2;
+    this.#latencyMsTo = options.latencyMsTo;
     this.#isMajorityFirst = options.isMajorityFirst ?? false;
     for (const name of names) {
       const disk = options.disks?.[name] ?? emptyDisk(configuration);
@@ -144,7 +147,9 @@ export class Cluster {
       entries: disk.entries,
       appliedIndex: logIndex(disk.state.index),
       takeSnapshot: () => this.#snapshot(member),
-      ...(this.#isMajorityFirst && { lateMembers: new LateMembers(() => this.#now) }),
+      ...(this.#isMajorityFirst && {
+        lateMembers: new LateMembers(() => this.#now, this.#latencyMsTo),
+      }),
     });
     return member;
   }

@@ -34,6 +34,14 @@ test('the others get new entries with the next heartbeat, in one message', () =>
   expect(toC).toHaveLength(1);
 });
 
+test('the nearest member comes first', () => {
+  const cluster = steadyCluster({ latencyMsTo: (node) => (node === 'c' ? 40 : 90) });
+  const before = cluster.view('a').lastIndex;
+  cluster.propose('a', 'x');
+  cluster.settle();
+  expect(lengths(cluster)).toEqual([before, before + 1]);
+});
+
 test('in a group of five, two others are needed', () => {
   const cluster = steadyCluster({ names: ['a', 'b', 'c', 'd', 'e'] });
   const before = cluster.view('a').lastIndex;

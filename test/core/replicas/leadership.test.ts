@@ -16,11 +16,12 @@ function transfersWith(third: { mode: string; learner: boolean; isReachable: boo
   const options = {
     self: 'node2',
     replicas: {
-      all: [{ group: 0, raft, touch: vi.fn() }],
+      all: [{ group: 0, raft, voters: raft.configuration.voters, touch: vi.fn() }],
       controlRow: { settings: { leaders: 'spread' }, placement: [raft.configuration.voters] },
     },
     liveness: {
       wellTicks: () => 1000,
+      isSteady: () => true,
       reachable: (node: string) => node !== 'node3' || third.isReachable,
     },
   };

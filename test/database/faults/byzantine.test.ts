@@ -63,7 +63,7 @@ class Liar {
       inner,
       clusterId: cluster,
       timer: new ManualTimer(),
-      members: [node4, node2, node1, node3].map((node) => ({ node, publicKey: node })),
+      members: [node4, node2, node1, node3].map((node) => ({ node, publicKey: node, zone: '' })),
       random: seededRandom('liar'),
       ...(forge === undefined ? {} : { forge }),
     });

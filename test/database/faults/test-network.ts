@@ -110,7 +110,7 @@ export class NetworkWorld {
       self,
       inner,
       clusterId: cluster,
-      members: [node1, node2, node3].map((node) => ({ node, publicKey: node })),
+      members: [node1, node2, node3].map((node) => ({ node, publicKey: node, zone: '' })),
       timer: this.timer,
       random: seededRandom(self),
     });

@@ -392,7 +392,8 @@ describe('conflicts', () => {
 });
 
 describe('the cost of consistency levels', () => {
-  const measured = { p50Ms: 1.234, p99Ms: 20, unknown: 0, stale: 3, conflicts: 1 };
+  const medians = { p50Ms: 1, putP50Ms: 1.234, getP50Ms: 0.5 };
+  const measured = { ...medians, leader: 'node1', p99Ms: 20, unknown: 0, stale: 3, conflicts: 1 };
   const results = [
     { ...measured, level: 'one', isQuiet: true, throughput: 4000, failed: 0 },
     { ...measured, level: 'all', isQuiet: false, throughput: 1000, failed: 7 },
@@ -400,9 +401,9 @@ describe('the cost of consistency levels', () => {
 
   it('is a table', async () => {
     expect(await levelsLines(results)).toEqual([
-      'LEVEL  CLUSTER  OPS/S      P50    P99  FAILED  STALE READS  CONFLICTS',
-      'one    quiet     4000  1.23 ms  20 ms       0            3          1',
-      'all    faults    1000  1.23 ms  20 ms       7            3          1',
+      'LEVEL  CLUSTER  LEADER  OPS/S  PUT P50  GET P50    P99  FAILED  STALE  CONFLICTS',
+      'one    quiet    node1    4000  1.23 ms  0.50 ms  20 ms       0      3          1',
+      'all    faults   node1    1000  1.23 ms  0.50 ms  20 ms       7      3          1',
     ]);
   });
 

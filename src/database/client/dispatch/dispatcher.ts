@@ -75,6 +75,8 @@ export interface DispatcherOptions extends PoolOptions, Pick<DiscoveryOptions, '
   readonly routing: RoutingTable;
   readonly session: Session;
   readonly firstRequestId?: number;
+  /** The longest latency between two zones. */
+  readonly latencyMs?: number;
 }
 
 export class Dispatcher implements Engine {
@@ -85,6 +87,7 @@ export class Dispatcher implements Engine {
   readonly #platform: ClientPlatform;
   readonly #routing: RoutingTable;
   readonly #session: Session;
+  readonly #latencyMs: number;
   readonly #calls = new Set<Call>();
   /** Writes that wait for a sequence number, because the session has too many pending writes. */
   readonly #waitingWrites: Call[] = [];
@@ -102,6 +105,7 @@ export class Dispatcher implements Engine {
     this.#platform = options.platform;
     this.#routing = options.routing;
     this.#session = options.session;
+    this.#latencyMs = options.latencyMs ?? 0;
     this.#pool = new ConnectionPool(options, {
       onUp: (node) => {
         for (const call of this.#calls) if (call.withoutNodeSince !== null) this.#dispatch(call);
@@ -198,14 +202,10 @@ export class Dispatcher implements Engine {
     const { operation, consistency, session } = call;
     const leftMs = Math.max(1, call.deadline - now);
     const responseMs = leftMs - marginMsOf(call, leftMs);
-    // If the client knows no leaders yet, let the first node forward the request instead of redirecting it. A
-    // short-lived program then needs only one connection.
-    const isFirst = !this.#routing.isLearned && call.tries === 0 && consistency === 'quorum';
     const leader = this.#routing.leaderOf(call.group);
     // A broken connection makes the client forget the leader, but the call still needs the detour.
     call.wasCutOff ||= this.#isCutOff(call, node, leader);
-    const forward =
-      call.via !== null || (isFirst && leader === null) || (call.wasCutOff && node !== leader);
+    const forward = call.via !== null || (call.wasCutOff && node !== leader);
     const id = requestId(this.#nextRequestId, call);
     this.#nextRequestId += 1;
     const request = {
@@ -417,7 +417,7 @@ export class Dispatcher implements Engine {
     const { call, sent } = attempt;
     const { node } = attempt.connection;
     if (isPatient(attempt, this.#routing.replicasOf(call.group).length, now)) return false;
-    if (isForwardLate(attempt, now)) return true;
+    if (isForwardLate(attempt, now, this.#latencyMs)) return true;
     if (call.via !== null || !slow.has(node) || (sent && !isRepeatable(call))) return false;
     // A leader that waits for a slow replica is silent too, but it responds to the query of `onSlow`.
     const silentMs = now - this.#pool.connection(node).heardAt;

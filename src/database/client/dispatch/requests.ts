@@ -1,6 +1,10 @@
 // Sends single requests on behalf of all features of the library, and converts values.
 
-import { featureLevelOfThisBuild, hasFeature } from '../../../core/model/control-row.ts';
+import {
+  type Feature,
+  featureLevelOfThisBuild,
+  hasFeature,
+} from '../../../core/model/control-row.ts';
 import {
   type GroupId,
   groupId,
@@ -20,7 +24,9 @@ import {
 import { needsKeyspace } from '../../../core/model/request-needs.ts';
 import { type Fence, type Part, partBytes } from '../../../core/model/transaction.ts';
 import { advice, argumentError, DsysError, dsys } from '../../../foundation/errors.ts';
+import { isLabel, type NodeSets } from '../../../foundation/home/labels.ts';
 import { ifPossible } from '../../../foundation/if-possible.ts';
+import { nodesByLabel } from '../../../foundation/wire/cluster-file.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import { MalformedError } from '../../../foundation/wire/msgpack.ts';
 import { clientContext } from '../../../foundation/wire/schema.ts';
@@ -28,6 +34,7 @@ import type { DeleteOptions, IncrementOptions, QueryOptions, ReadOptions, Value 
 import { encodeValue } from '../json-values.ts';
 import type { ClientPlatform } from '../platform/platform.ts';
 import type { CallOptions, Engine, Success } from './call.ts';
+import { LabeledNodes } from './labeled-nodes.ts';
 import type { RoutingTable } from './routing.ts';
 export type ResultOf<Kind extends Success['kind']> = Extract<Success, { readonly kind: Kind }>;
 
@@ -45,8 +52,22 @@ export class Requests {
   readonly platform: ClientPlatform;
   readonly engine: Engine;
   readonly #routing: RoutingTable;
+  readonly #labeled: LabeledNodes;
 
-  constructor(platform: ClientPlatform, engine: Engine, routing: RoutingTable) {
+  /** Without `readLabels`, the only labels are the zones that the nodes report. */
+  constructor(
+    platform: ClientPlatform,
+    engine: Engine,
+    routing: RoutingTable,
+    readLabels?: () => NodeSets,
+  ) {
+    this.#labeled = new LabeledNodes({
+      readLabels: async (timeoutMs) =>
+        readLabels?.() ?? nodesByLabel(await this.topology({}, timeoutMs)),
+      probe: (through) =>
+        this.run({ kind: 'topology' }, { ...through, consistency: 'one' }, learnMsMax),
+      nowMs: () => platform.nowMs(),
+    });
     this.platform = platform;
     this.engine = engine;
     this.#routing = routing;
@@ -54,6 +75,10 @@ export class Requests {
 
   run(operation: Operation, options: RequestOptions, msDefault: number): Promise<Success> {
     const { group, signal, via } = options;
+    if (via !== undefined && isLabel(via))
+      return this.#labeled.send(via, checkTimeout(options, msDefault), (through) =>
+        this.run(operation, { ...options, ...through }, msDefault),
+      );
     if (via !== undefined && !this.engine.nodes.includes(nodeId(via)))
       return this.#runAtNewcomer(operation, { ...options, via }, msDefault);
     if (!this.#isUpgraded() && needsKeyspace(operation))
@@ -72,18 +97,18 @@ export class Requests {
     });
   }
 
-  #isUpgraded(): boolean {
-    return hasFeature(this.engine.featureLevel ?? featureLevelOfThisBuild, 'keyspace');
+  #isUpgraded(feature: Feature = 'keyspace'): boolean {
+    return hasFeature(this.engine.featureLevel ?? featureLevelOfThisBuild, feature);
   }
 
   /** An older node would ignore the fields that it does not know, and report success. */
-  async expectUpgraded(options: ReadOptions, msDefault: number): Promise<void> {
-    if (this.#isUpgraded()) return;
+  async expectUpgraded(options: ReadOptions, msDefault: number, feature?: Feature): Promise<void> {
+    if (this.#isUpgraded(feature)) return;
     const timeoutMs = checkTimeout(options, msDefault);
-    const via = options.via === undefined ? null : nodeId(options.via);
+    const via = options.via === undefined || isLabel(options.via) ? null : nodeId(options.via);
     const query = { operation: { kind: 'control' }, consistency: 'one', group: null } as const;
     await this.engine.submit({ ...query, via, timeoutMs, signal: options.signal });
-    if (await this.#learnUntil(() => this.#isUpgraded(), timeoutMs)) return;
+    if (await this.#learnUntil(() => this.#isUpgraded(feature), timeoutMs)) return;
     throw new DsysError({
       code: 'feature-missing',
       message: 'some nodes are too old for this request',

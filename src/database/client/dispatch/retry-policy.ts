@@ -4,6 +4,7 @@
 
 import { storesValue } from '../../../core/calls/heaps.ts';
 import type { NodeId, Timestamp } from '../../../core/model/ids.ts';
+import { limits } from '../../../core/model/limits.ts';
 import { isOf, type Refusal } from '../../../core/model/operation.ts';
 import type { DsysError } from '../../../foundation/errors.ts';
 import { type Attempt, type Call, isAdministration, isRepeatable, mayHaveEffect } from './call.ts';
@@ -162,10 +163,17 @@ export function isPatient(attempt: Attempt, replicas: number, now: number): bool
 
 /**
  * True if a forwarded request should be sent again. At `one`, only reads are: a write would be applied twice,
- * and the chosen node serves queries and watches itself.
+ * and the chosen node serves queries and watches itself. `latencyMs` is the longest one between zones.
  */
-export function isForwardLate({ request, call, startedAt }: Attempt, now: number): boolean {
+export function isForwardLate(
+  { request, call, startedAt }: Attempt,
+  now: number,
+  latencyMs: number,
+): boolean {
   const isRepeated = call.consistency !== 'one' || isOf(call.operation, 'read');
   if (!request.forward || !isRepeated) return false;
-  return now - startedAt >= forwardMs * 2 ** Math.min(call.earlier.length, 2);
+  return (
+    now - startedAt >=
+    limits.zoneCrossingsMax * latencyMs + forwardMs * 2 ** Math.min(call.earlier.length, 2)
+  );
 }

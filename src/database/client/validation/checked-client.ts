@@ -163,7 +163,13 @@ export const dbSignatures: Signatures<DbMethod> = {
   records: { since: aNumber, options: allNodes },
   topology: { options: query },
   control: { options: allNodes },
-  join: { member: anObject, options: query },
+  join: {
+    members: typeCheck(
+      'a member or a list of them',
+      (each) => isObject(each) || Array.isArray(each),
+    ),
+    options: query,
+  },
   leave: {
     node: aString,
     options: optionsOf<LeaveOptions>({
@@ -171,6 +177,8 @@ export const dbSignatures: Signatures<DbMethod> = {
       how: oneOf(['leaving', 'lost']),
       force: aBoolean,
       storageId: aString,
+      others: anArray,
+      keepsPlace: aBoolean,
     }),
   },
   configure: {
@@ -178,6 +186,7 @@ export const dbSignatures: Signatures<DbMethod> = {
       timeoutMs,
       replicationFactor: aNumber,
       deadNodeTimeoutMs: milliseconds,
+      leaders: oneOf(['together', 'spread']),
     }),
   },
   handIn: { write: anObject, options: query },

@@ -82,10 +82,12 @@ function replicasOutside({ machines, partitions }: Cluster, row: ControlRow): st
  * that is not a voter is a learner.
  */
 export function desiredConfiguration(
-  { placement, members }: ControlRow,
+  { placement, members, departures }: ControlRow,
   group: number,
 ): Configuration {
-  const voters = placement[group] ?? [];
+  const stays = (node: NodeId) =>
+    members.some((each) => each.node === node) && departures.every((each) => each.node !== node);
+  const voters = placement[group]?.filter(stays) ?? [];
   const others = members.map(({ node }) => node).filter((node) => !voters.includes(node));
   return { voters, votersOutgoing: [], learners: group === 0 ? others : [] };
 }

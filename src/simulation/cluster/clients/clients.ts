@@ -52,6 +52,8 @@ interface ClientsOptions {
   readonly random: Random;
   readonly limits: Limits;
   readonly partitions: number;
+  /** The longest latency between two zones. */
+  readonly latencyMs?: number;
   readonly pbft: boolean;
   /** The time of day of the simulated environment. */
   readonly wallMs: () => number;
@@ -112,6 +114,7 @@ export class SimulatedClients {
         keys,
         partitions: knowsPartitions ? partitions : null,
         pbft,
+        latencyMs: this.#options.latencyMs ?? 0,
         readNodes,
       },
       platform: adapt(this.#platform(name, () => wallMs() + clockOffMs)),
@@ -443,8 +446,8 @@ const options: { readonly [Name in Method]: Names<OptionsOf[Name]> } = {
   topology: query,
   control: query,
   join: query,
-  leave: { ...query, how: true, force: true, storageId: true },
-  configure: { ...query, replicationFactor: true, deadNodeTimeoutMs: true },
+  leave: { ...query, how: true, force: true, storageId: true, others: true, keepsPlace: true },
+  configure: { ...query, replicationFactor: true, deadNodeTimeoutMs: true, leaders: true },
   handIn: query,
 };
 

@@ -44,7 +44,9 @@ async function useKeys({ db, random }: LibraryContext, signal: AbortSignal): Pro
   const lock = await db.lock('x-lock', { ttlMs: 1000, waitMs: random.between(0, 500), signal });
   try {
     const timeoutMs = random.between(100, 2000);
-    const [via] = (await db.topology()).members.map(({ node }) => node);
+    const [via] = (await db.topology()).members.map(({ node, zone }) =>
+      zone ? `zone=${zone}` : node,
+    );
     const common = {
       signal,
       timeoutMs,

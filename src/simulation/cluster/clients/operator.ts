@@ -2,26 +2,21 @@
 // like the commands of dsys, and keeps the cluster file. In the recovery phase it finishes every change,
 // replaces every member whose disk is gone, and adds a member if all the others are leaving.
 
-import type { Bootstrap, Ready } from '../../../core/contract.ts';
-import { type Configuration, majority } from '../../../core/model/configuration.ts';
-import type { Member } from '../../../core/model/control-row.ts';
 import {
-  type GroupId,
-  groupId,
-  type NodeId,
-  nodeId,
-  type StorageId,
-} from '../../../core/model/ids.ts';
+  type ControlRow,
+  hasFeature,
+  type Member,
+  vacancies,
+} from '../../../core/model/control-row.ts';
+import { type NodeId, nodeId, type StorageId } from '../../../core/model/ids.ts';
 import type { Random } from '../../../core/model/random.ts';
 import type { Db } from '../../../database/client/api.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { describeFault } from '../../../foundation/faults/description.ts';
 import type { Configure, Join, Leave, MembershipFault } from '../../../foundation/faults/fault.ts';
 import { isMembershipFault } from '../../../foundation/faults/kinds.ts';
-import { desiredConfiguration, newestRow } from '../checks/placement.ts';
 import { memberOf, type SimulatedClusterFile } from '../machines/initial-cluster.ts';
 import type { Machine, Machines } from '../machines/machine.ts';
-import { DefaultMap, type MachineView, type Observer } from '../observers/observers.ts';
 import type { Plan } from '../plans/plan.ts';
 import type { EventLoop } from './clients.ts';
 
@@ -40,6 +35,9 @@ interface OperatorOptions {
   readonly mayLose: (node: NodeId) => boolean;
   /** False: the plan has no changes of the cluster, and lost disks are not replaced. */
   readonly isElastic: boolean;
+  readonly zones: readonly string[];
+  /** The newest state of the control group on any machine. */
+  readonly readRow: () => ControlRow | null;
 }
 
 export class Operator {
@@ -49,7 +47,7 @@ export class Operator {
   readonly #open = new Set<string>();
   /** Disks that are being replaced. */
   readonly #replacing = new Set<StorageId>();
-  readonly #leaving = new Map<MembershipChange, NodeId>();
+  readonly #leaving = new Map<MembershipChange, readonly NodeId[]>();
   #isRecovering = false;
 
   constructor(options: OperatorOptions) {
@@ -59,6 +57,8 @@ export class Operator {
       machines,
       file,
       db,
+      zones: options.zones,
+      readRow: options.readRow,
       refused: new Set(),
       sleep: (ms) => options.loop.sleep(ms),
       newMember: (node, zone) => memberOf(node, { zone, generation: this.#nextGeneration(node) }),
@@ -107,7 +107,7 @@ export class Operator {
         return;
       case 'leave':
         this.#begin(name, async (change) => {
-          this.#leaving.set(change, fault.node);
+          this.#leaving.set(change, [fault.node, ...(fault.others ?? [])]);
           await change.leave(fault);
           this.#leaving.delete(change);
         });
@@ -134,8 +134,13 @@ export class Operator {
       const isLost = !diskSurvived && isMember && file.member(name)?.storageId === storageId;
       if (isLost && !this.#replacing.has(storageId)) this.#replace(`replacing ${name}`, name);
     }
+    // A replacement that was given up leaves its place vacant, until `leave` or the dead node timeout.
+    const row = this.#open.size === 0 ? this.#options.readRow() : null;
+    for (const node of row === null ? [] : vacancies(row))
+      this.#begin(`giving up ${node}`, (change) => change.giveUp(node));
     const stays = (node: NodeId) =>
-      ![...this.#leaving.values()].includes(node) && machines.of(node)?.diskSurvived === true;
+      ![...this.#leaving.values()].flat().includes(node) &&
+      machines.of(node)?.diskSurvived === true;
     // A node that was declared lost may be running again, but it is removed all the same.
     const kept = file.members.filter(({ storageId }) => !this.#replacing.has(storageId));
     if (this.#generations.has(spare) || kept.some(({ node }) => stays(node))) return;
@@ -217,7 +222,7 @@ export function isElastic({ faults, lasting }: Plan): boolean {
 //   leave      ask the cluster to remove the member ─► wait until it is removed
 //   replace    leave, because the disk is lost ─► join under the same name with an empty disk
 
-interface OperatorContext {
+interface OperatorContext extends Pick<OperatorOptions, 'zones' | 'readRow'> {
   readonly machines: Machines;
   readonly file: SimulatedClusterFile;
   readonly db: Db;
@@ -244,31 +249,50 @@ class MembershipChange {
     this.#random = options.random;
   }
 
-  async join({ node, zone }: Pick<Join, 'node' | 'zone'>): Promise<void> {
-    const { file, machines, db, newMember, refused } = this.#context;
-    const member = newMember(node, zone);
-    const error = await this.#request((options) => db.join(member, options));
-    if (error === null) {
-      file.add(member);
-      await machines.add(member).start();
-    } else refused.add(member.storageId);
+  async join({ node, zone, others = [] }: Pick<Join, 'node' | 'zone' | 'others'>): Promise<void> {
+    const { file, machines, db, newMember, refused, zones } = this.#context;
+    const members = [
+      newMember(node, zone),
+      ...others.map((each, at) => newMember(each, zones[(at + 1) % zones.length] ?? '')),
+    ];
+    const error = await this.#request((options) => db.join(members, options));
+    for (const member of members)
+      if (error === null) file.add(member);
+      else refused.add(member.storageId);
+    for (const member of error === null ? members : []) await machines.add(member).start();
   }
 
-  async leave({ node, force }: Pick<Leave, 'node' | 'force'>): Promise<void> {
-    const member = this.#context.file.member(node);
-    if (member !== null) await this.#remove(member, { how: 'leaving', force });
+  async leave({
+    node,
+    force,
+    others = [],
+  }: Pick<Leave, 'node' | 'force' | 'others'>): Promise<void> {
+    const members = [node, ...others].flatMap((each) => this.#context.file.member(each) ?? []);
+    await this.#remove(members, { how: 'leaving', force });
   }
 
   /** Replaces a member whose machine is down or whose disk is lost. */
   async replace(node: NodeId): Promise<void> {
     const member = this.#context.file.member(node);
     if (member === null) return;
-    const isRemoved = await this.#remove(member, { how: 'lost', force: true });
+    const keepsPlace = hasFeature(this.#context.readRow()?.featureLevel ?? 0, 'resizing');
+    const isRemoved = await this.#remove([member], { how: 'lost', force: true, keepsPlace });
     if (isRemoved) await this.join(member);
   }
 
-  async configure({ replicationFactor, deadNodeTimeoutMs }: Configure): Promise<void> {
+  async giveUp(node: NodeId): Promise<void> {
+    const { db, readRow } = this.#context;
+    const { members = [], removed = [] } = readRow() ?? {};
+    const { storageId } = [...removed, ...members].findLast((each) => each.node === node) ?? {};
+    if (storageId === undefined) return;
+    await this.#request((options) =>
+      db.leave(node, { how: 'lost', force: true, storageId, ...options }),
+    );
+  }
+
+  async configure({ replicationFactor, deadNodeTimeoutMs, leaders }: Configure): Promise<void> {
     const settings = {
+      ...(leaders && { leaders }),
       ...(replicationFactor === null ? {} : { replicationFactor }),
       ...(deadNodeTimeoutMs === null ? {} : { deadNodeTimeoutMs }),
     };
@@ -277,17 +301,27 @@ class MembershipChange {
 
   /** Returns false if the cluster refused, or if the node that was declared lost has come back. */
   async #remove(
-    { node, storageId }: Member,
-    leave: { readonly how: 'leaving' | 'lost'; readonly force: boolean },
+    members: readonly Member[],
+    leave: {
+      readonly how: 'leaving' | 'lost';
+      readonly force: boolean;
+      readonly keepsPlace?: boolean;
+    },
   ): Promise<boolean> {
     const { db, file, sleep } = this.#context;
+    const [first, ...others] = members.map(({ node, storageId }) => ({ node, storageId }));
+    if (first === undefined) return false;
+    const { node, storageId } = first;
     for (;;) {
       const error = await this.#request((options) =>
-        db.leave(node, { ...leave, storageId, ...options }),
+        db.leave(node, { ...leave, storageId, ...(others.length > 0 && { others }), ...options }),
       );
-      if (error === null) await this.#untilRemoved(storageId);
-      if (error === null || error.code === 'node-not-found') {
-        file.remove({ node, storageId });
+      // Of several members, the error may be about any one.
+      if (error === null || (error.code === 'node-not-found' && others.length === 0)) {
+        for (const member of members) {
+          if (error === null) await this.#untilRemoved(member.storageId);
+          file.remove(member);
+        }
         return true;
       }
       if (leave.how === 'leaving') return false;
@@ -328,83 +362,5 @@ class MembershipChange {
       }
       await this.#context.sleep(this.#random.between(20, pauseMsMax));
     }
-  }
-}
-
-// Decides which disks may be destroyed: every group must keep a majority. It knows all
-// configurations that were ever written to a log; those before the last committed one no longer
-// matter.
-
-interface Written {
-  readonly index: number;
-  readonly configuration: Configuration;
-}
-
-export class QuorumGuard implements Observer {
-  readonly #partitions: number;
-  readonly #written = new DefaultMap<GroupId, Written[]>(() => []);
-
-  constructor({ settings }: Bootstrap) {
-    this.#partitions = settings.partitions;
-  }
-
-  onStart({ node }: MachineView): void {
-    for (let number = 0; number <= this.#partitions; number++) {
-      const view = node?.replica(groupId(number))?.raft.view();
-      if (view === undefined) continue;
-      const { configuration, configurationIndex: index } = view;
-      this.#written.get(groupId(number)).push({ index, configuration });
-    }
-  }
-
-  onReady(_machine: MachineView, { persist }: Ready): void {
-    for (const { group, snapshot } of persist?.snapshots ?? []) {
-      const { index, configuration } = snapshot.point;
-      this.#written.get(group).push({ index, configuration });
-    }
-    for (const record of persist?.records ?? []) {
-      if (record.kind !== 'entries') continue;
-      for (const { index, payload } of record.entries) {
-        if (payload.kind !== 'configuration') continue;
-        const { configuration } = payload;
-        this.#written.get(record.group).push({ index, configuration });
-      }
-    }
-  }
-
-  /** Would every group keep a majority without the disk of `node`? */
-  mayLose(node: NodeId, machines: Machines): boolean {
-    const isIntact = (voter: NodeId) => voter !== node && machines.of(voter)?.diskSurvived === true;
-    return this.votingSets(machines).every(
-      (set) => !set.includes(node) || set.filter(isIntact).length >= majority(set.length),
-    );
-  }
-
-  /** The sets of voters, in all groups, that must keep a majority. */
-  votingSets(machines: Machines): readonly (readonly NodeId[])[] {
-    return Array.from({ length: this.#partitions + 1 }, (_, group) =>
-      this.#inUse(groupId(group), machines),
-    )
-      .flat()
-      .flatMap(({ voters, votersOutgoing }) => [voters, votersOutgoing])
-      .filter((set) => set.length > 0);
-  }
-
-  /**
-   * Returns the configurations whose majorities must survive: the group's last committed one, all that were
-   * written after it, and the one that the placement table asks for, which the group may adopt at any time.
-   */
-  #inUse(group: GroupId, machines: Machines): readonly Configuration[] {
-    const row = newestRow({ machines: machines.current, partitions: this.#partitions });
-    const next = row === null ? [] : [desiredConfiguration(row, group)];
-    const commits = machines.current.map(
-      ({ node }) => node?.replica(group)?.raft.view().commitIndex ?? 0,
-    );
-    const committed = Math.max(0, ...commits);
-    const written = this.#written.get(group);
-    const indexes = written.map(({ index }) => index).filter((index) => index <= committed);
-    const first = Math.max(0, ...indexes);
-    const present = written.filter(({ index }) => index >= first);
-    return [...present.map((each) => each.configuration), ...next];
   }
 }

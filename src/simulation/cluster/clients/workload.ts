@@ -172,13 +172,17 @@ export class Workload {
 
   /**
    * The final reads are sent at once, but a plan may let only one read wait at a leader. The leader rightly
-   * refuses the others, and one at `all` may be refused until its timeout. It must then succeed on its own.
+   * refuses the others, and one at `all` may be refused until its timeout. Between zones, it may also be
+   * accepted with less than a round trip left. It must then succeed on its own.
    */
   #findShedRead(): PlannedOperation | undefined {
-    if (this.#options.plan.limits.pendingReadsMax === undefined) return undefined;
+    const { limits, latencies } = this.#options.plan;
+    if (limits.pendingReadsMax === undefined) return undefined;
+    const isShed = (failure: unknown) =>
+      failure === 'overloaded' || (failure === 'timeout' && latencies !== undefined);
     const shed = this.recorded().find(
       ({ planned, consistency, failure }) =>
-        failure === 'overloaded' && consistency === 'all' && this.#repeatable.has(planned),
+        isShed(failure) && consistency === 'all' && this.#repeatable.has(planned),
     );
     return shed && this.#repeatable.get(shed.planned);
   }

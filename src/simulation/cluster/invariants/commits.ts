@@ -158,16 +158,20 @@ function membershipText(command: MembershipCommand): string {
       const { node, incarnation, storageId, featureLevel } = command;
       return `start ${node}#${incarnation} ${storageId} ${featureLevel}`;
     }
-    case 'member-joined':
-      return `join ${command.member.node} ${command.member.storageId}`;
-    case 'member-departing':
-      return `depart ${command.node} ${command.how} ${command.force}`;
+    case 'member-joined': {
+      const members = [command.member, ...(command.others ?? [])];
+      return `join ${members.map(({ node, storageId }) => `${node} ${storageId}`)}`;
+    }
+    case 'member-departing': {
+      const leavers = [command, ...(command.others ?? [])];
+      return `depart ${leavers.map(({ node, how }) => `${node} ${how}`)} ${command.force}`;
+    }
     case 'groups-released':
       return `released ${command.node} ${command.groups.join()}`;
     case 'member-removed':
       return `remove ${command.node}`;
     case 'settings-changed':
-      return `settings ${command.replicationFactor} ${command.deadNodeTimeoutMs}`;
+      return `settings ${command.replicationFactor} ${command.deadNodeTimeoutMs} ${command.leaders}`;
     case 'feature-level-raised':
       return `level ${command.level}`;
     default:

@@ -42,6 +42,7 @@ import {
 } from './member-rules.ts';
 import { checkMerges, MergedOnce, SiblingOverflows } from './merge-rules.ts';
 import { type Invariant, Observations } from './observations.ts';
+import { ZonesAreSpread } from './placement-rules.ts';
 import { checkRangeDeletes } from './range-deletes.ts';
 import { References } from './reference.ts';
 import { Acknowledgments, LeaderMessages } from './replication-messages.ts';
@@ -153,6 +154,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
     ...hostRules(plan),
     ...protocolRules(commits, configurations),
     new RemovalsAreFinal(),
+    new ZonesAreSpread(plan.featureLevel),
     books,
     ...others(configurations),
   ];

@@ -5,6 +5,7 @@
 //   keep or end the active faults ─► connect ─► a change ─► new faults ─► requests ─► changes end
 
 import { type NodeId, nodeId } from '../../../core/model/ids.ts';
+import { longestLatencyMs } from '../../../core/model/latencies.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { pick, type Random } from '../../../core/model/random.ts';
 import type { Db } from '../../../database/client/api.ts';
@@ -268,8 +269,9 @@ export class LastingPhase {
 
   /** The longest time for a message, a disk write and the response. */
   get #roundTripTicks(): number {
-    const { network, disk, lasting } = this.#plan;
-    const steadyMs = 2 * (lasting?.delayMs ?? 0) + (lasting?.diskMs ?? 0);
+    const { network, disk, lasting, latencies } = this.#plan;
+    const steadyMs =
+      2 * ((lasting?.delayMs ?? 0) + longestLatencyMs(latencies)) + (lasting?.diskMs ?? 0);
     // A faulty node may remain the leader as long as it responds within an election timeout.
     const faultyTicks = this.#faults.some(isDegrading) ? limits.electionTicksMax : 0;
     return (

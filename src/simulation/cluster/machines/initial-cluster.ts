@@ -28,7 +28,9 @@ export function memberNames(nodes: number): readonly NodeId[] {
 
 /** All names that machines of the plan may have: initial members and those that join. */
 export function namesOf({ nodes, faults }: Pick<Plan, 'nodes' | 'faults'>): readonly NodeId[] {
-  const joining = faults.flatMap(({ fault }) => (fault.kind === 'join' ? [fault.node] : []));
+  const joining = faults.flatMap(({ fault }) =>
+    fault.kind === 'join' ? [fault.node, ...(fault.others ?? [])] : [],
+  );
   return [...new Set([...memberNames(nodes), ...joining])].sort(compareIds);
 }
 
@@ -54,16 +56,21 @@ export function memberOf(
 }
 
 export function bootstrapOf(
-  plan: Pick<Plan, 'nodes' | 'featureLevel' | 'pbft' | 'conflicts' | keyof Settings>,
+  plan: Pick<
+    Plan,
+    'nodes' | 'featureLevel' | 'pbft' | 'conflicts' | 'zones' | 'latencies' | keyof Settings
+  >,
 ): Bootstrap {
   const { partitions, replicationFactor, resolver, leaders, deadNodeTimeoutMs } = plan;
+  const { zones = [], latencies } = plan;
   const names = memberNames(plan.nodes);
   const keyOf = (node: NodeId) => Buffer.from(signingKeyOf(node).publicKey).toString('hex');
   const signingKeys = () => Object.fromEntries(names.map((node) => [node, keyOf(node)]));
   return {
     clusterId: simulatedCluster,
     ...(plan.pbft === undefined ? {} : { pbft: signingKeys() }),
-    members: names.map((node) => memberOf(node)),
+    members: names.map((node, at) => memberOf(node, { zone: zones[at % zones.length] ?? '' })),
+    ...(latencies && { latencies }),
     settings: { partitions, replicationFactor, resolver, deadNodeTimeoutMs, leaders },
     featureLevel: plan.featureLevel,
     conflicts: plan.conflicts ?? conflictRules,

@@ -216,6 +216,7 @@ export function createProcess(options: ProcessOptions, start: StartOptions): Pro
     self,
     members,
     clusterId: bootstrap.clusterId,
+    latencies: bootstrap.latencies,
     timer: start.timer,
     random: seededRandom(`${options.seed}/${incarnation}/faults`),
     ...(forge && { forge }),

@@ -97,6 +97,10 @@ export const expectedCoverage: readonly string[] = [
   'rare `one` write handed over by a former replica',
   'rare replica released',
   'rare member joined',
+  'rare several members joined',
+  'rare several members left',
+  'rare place kept for a replacement',
+  'rare rule for leaders changed',
   'rare member left',
   'rare member declared lost',
   'rare dead member removed',
@@ -380,10 +384,13 @@ export class MemberCoverage implements Invariant {
       case 'member-joined': {
         const { node, storageId } = command.member;
         this.#counts.count('rare member joined');
+        if (command.others) this.#counts.count('rare several members joined');
         if (storageId !== storageOf(node)) this.#counts.count('rare name that joined again');
         return;
       }
       case 'member-departing':
+        if (command.others) this.#counts.count('rare several members left');
+        if (command.keepsPlace) this.#counts.count('rare place kept for a replacement');
         if (command.how === 'leaving') this.#counts.count('rare member left');
         else if (command.force) this.#counts.count('rare member declared lost');
         // Without `force`, no operator asked for this: the cluster itself has declared a dead member lost.
@@ -394,6 +401,7 @@ export class MemberCoverage implements Invariant {
         return;
       case 'settings-changed':
         this.#counts.count('rare settings changed');
+        if (command.leaders) this.#counts.count('rare rule for leaders changed');
         return;
       case 'feature-level-raised':
         this.#counts.count('rare feature level raised');

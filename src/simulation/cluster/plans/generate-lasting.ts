@@ -1,11 +1,18 @@
 // Generates the middle phase of a run, in which the faults do not end (lasting/lasting.ts).
 
 import { type NodeId, tick } from '../../../core/model/ids.ts';
+import { longestLatencyMs } from '../../../core/model/latencies.ts';
 import { type Bounds, limits } from '../../../core/model/limits.ts';
 import { pick, type Random } from '../../../core/model/random.ts';
 import type { Fault, MessageKind } from '../../../foundation/faults/fault.ts';
 import { generateFault } from '../../../verification/faults/fault-details.ts';
-import { type LastingFault, type LastingPlan, lastingChanges, lastingKinds } from './plan.ts';
+import {
+  type LastingFault,
+  type LastingPlan,
+  lastingChanges,
+  lastingKinds,
+  type Plan,
+} from './plan.ts';
 
 /** A group continues if a faulty node loses all messages of one of these kinds, even its leader. */
 export const toleratedDrops: readonly MessageKind[] = [
@@ -18,7 +25,11 @@ export const toleratedDrops: readonly MessageKind[] = [
   'timeout-now',
 ];
 
-export function generateLasting(random: Random, mayChangeMembers: boolean): LastingPlan {
+export function generateLasting(
+  random: Random,
+  mayChangeMembers: boolean,
+  { latencies }: Pick<Plan, 'latencies'> = {},
+): LastingPlan {
   const generateMs = (share: number, usualMax: number, rareMax: number) =>
     random.chance(share)
       ? wholeTicks(random.between(30, random.chance(0.7) ? usualMax : rareMax))
@@ -41,7 +52,8 @@ export function generateLasting(random: Random, mayChangeMembers: boolean): Last
   });
   return {
     keepsFaults: random.chance(0.4),
-    delayMs,
+    // The latency between zones is a part of the delay.
+    delayMs: wholeTicks(Math.max(0, delayMs - longestLatencyMs(latencies))),
     diskMs,
     changeBefore: mayChangeMembers ? change : 'none',
     faults,
@@ -55,9 +67,13 @@ const windowBytesMin = 1000;
 export function withEnoughThroughput(
   bounds: Partial<Bounds>,
   { delayMs, diskMs }: LastingPlan,
+  { latencies }: Pick<Plan, 'latencies'> = {},
 ): Partial<Bounds> {
   const { appendBytesMax, appendsInFlightMax } = { ...limits, ...bounds };
-  const needed = delayMs + diskMs === 0 ? 0 : Math.ceil(windowBytesMin / appendBytesMax);
+  const needed =
+    delayMs + diskMs + longestLatencyMs(latencies) === 0
+      ? 0
+      : Math.ceil(windowBytesMin / appendBytesMax);
   return appendsInFlightMax >= needed ? bounds : { ...bounds, appendsInFlightMax: needed };
 }
 

@@ -8,10 +8,12 @@ import { tick } from '../../../core/model/ids.ts';
 import { pick, type Random, seededRandom } from '../../../core/model/random.ts';
 import type { PbftBounds } from '../../../core/pbft/contract.ts';
 import { corruptions } from '../../../foundation/faults/fault.ts';
+import { membershipFaultKinds } from '../../../foundation/faults/kinds.ts';
 import { memberNames, namesOf } from '../machines/initial-cluster.ts';
 import { generateBounds, withLargeSiblings } from './generate-bounds.ts';
 import { generateLasting, withEnoughThroughput } from './generate-lasting.ts';
 import { classOf, generateOperations, withRangeDeletes } from './generate-operations.ts';
+import { generateResizing, generateZones } from './generate-zones.ts';
 import type {
   Clocks,
   DiskDelay,
@@ -69,14 +71,14 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
   const replicationFactor = nodes >= 5 && shape.chance(0.4) ? 5 : Math.min(3, nodes);
   const members = memberNames(nodes);
   const mix = generateMix(random.stream('mix'));
-  const changes = generateMembership(
-    { random: random.stream('membership'), members, ticks, replicationFactor },
-    mix,
-  );
-  const membership = options.members === 'fixed' ? [] : changes;
+  const membership =
+    options.members === 'fixed'
+      ? []
+      : generateChanges(random, { members, ticks, replicationFactor }, mix);
+  const zones = options.consensus ? {} : generateZones(random.stream('zones'));
   const isElastic = membership.length > 0;
   const limits = settings < realLimitsPercent ? {} : generateBounds(random.stream('bounds'));
-  const lasting = generateLasting(random.stream('lasting'), options.members !== 'fixed');
+  const lasting = generateLasting(random.stream('lasting'), options.members !== 'fixed', zones);
   const simple = generateOperations({ random: random.stream('operations'), members, ticks });
   const operations = options.consensus ? simple : withRangeDeletes(random.stream('ranges'), simple);
   const client = 1 + operations.reduce((most, each) => Math.max(most, each.client), 0);
@@ -100,8 +102,9 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
     replicationFactor,
     resolver: 'lww',
     leaders: random.stream('leaders').chance(0.7) ? 'together' : 'spread',
+    ...zones,
     ...generateSettings(random.stream('temper'), isElastic),
-    limits: withEnoughThroughput(limits, lasting),
+    limits: withEnoughThroughput(limits, lasting, zones),
     network: generateNetwork(random.stream('network')),
     disk: generateDisk(random.stream('disk')),
     pace: generatePace(random.stream('pace')),
@@ -118,6 +121,17 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
     ...generateSnapshots(random.stream('snapshots')),
     lasting,
   };
+}
+
+/** Only runs that change single members also change several at once. */
+function generateChanges(
+  random: Random,
+  shape: Omit<Parameters<typeof generateMembership>[0], 'random'>,
+  mix: Plan['mix'],
+): readonly ScheduledFault[] {
+  const single = generateMembership({ random: random.stream('membership'), ...shape }, mix);
+  const isMixed = membershipFaultKinds.some((kind) => kind in mix);
+  return isMixed ? [...single, ...generateResizing(random.stream('resizing'), shape)] : single;
 }
 
 /** Most runs have no snapshots, because their holds make concurrent writes less frequent. */

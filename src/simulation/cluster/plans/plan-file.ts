@@ -9,6 +9,7 @@ import { type PbftBounds, pbftBounds } from '../../../core/pbft/contract.ts';
 import { advice, dsys } from '../../../foundation/errors.ts';
 import { faultKinds } from '../../../foundation/faults/kinds.ts';
 import { MalformedFault, readFault } from '../../../foundation/faults/read-fault.ts';
+import { readLatencies } from '../../../foundation/wire/cluster-file.ts';
 import {
   formatJsonFile,
   type JsonField,
@@ -105,6 +106,8 @@ const planFields: readonly (keyof Plan)[] = [
   'replicationFactor',
   'resolver',
   'leaders',
+  'zones',
+  'latencies',
   'deadNodeTimeoutMs',
   'featureLevel',
   'limits',
@@ -136,6 +139,7 @@ function readPlan(field: JsonField): Plan {
     replicationFactor: field.at('replicationFactor').whole(1, nodes),
     resolver: field.at('resolver').text('lww', isResolver) as Plan['resolver'],
     leaders: readLeaders(field.at('leaders')),
+    ...readZones(field),
     ...readSettings(field),
     limits: readBounds(field.at('limits')),
     ...readPbft(field.at('pbft')),
@@ -170,6 +174,14 @@ function readLasting(field: JsonField): Pick<Plan, 'lasting'> {
     changeAfter: readWord(field.at('changeAfter'), lastingChanges),
   };
   return { lasting };
+}
+
+function readZones(field: JsonField): Pick<Plan, 'zones' | 'latencies'> {
+  const readZone = (zone: JsonField) =>
+    zone.text('the name of a zone', (text) => /^.{1,64}$/.test(text));
+  const zones = field.at('zones').ifPresent((all) => all.list().map(readZone));
+  const latencies = field.at('latencies').ifPresent(readLatencies);
+  return { ...(zones && { zones }), ...(latencies && { latencies }) };
 }
 
 /** Older files do not have this field; leaders were always spread then. */
@@ -212,7 +224,10 @@ function readNames(field: JsonField, nodes: number): readonly NodeId[] {
     const fault = item.at('fault');
     if (fault.at('kind').value !== 'join') return [];
     const isName = (text: string): boolean => /^node[1-9]\d{0,3}$/.test(text);
-    return [nodeId(fault.at('node').text('node1, node2, …', isName))];
+    const others = fault.at('others').ifPresent((all) => all.list()) ?? [];
+    return [fault.at('node'), ...others].map((name) =>
+      nodeId(name.text('node1, node2, …', isName)),
+    );
   });
   return [...new Set([...memberNames(nodes), ...joining])].sort(compareIds);
 }

@@ -6,6 +6,7 @@
 
 import type { ConflictRules, Leaders, Settings } from '../../../core/model/control-row.ts';
 import type { NodeId, Tick } from '../../../core/model/ids.ts';
+import type { Latencies } from '../../../core/model/latencies.ts';
 import type { Bounds } from '../../../core/model/limits.ts';
 import type { Consistency } from '../../../core/model/operation.ts';
 import type { PbftBounds } from '../../../core/pbft/contract.ts';
@@ -21,6 +22,9 @@ export interface Plan {
   readonly replicationFactor: number;
   readonly resolver: Settings['resolver'];
   readonly leaders: Leaders;
+  /** Assigned to the initial members in turn. */
+  readonly zones?: readonly string[];
+  readonly latencies?: Latencies;
   /** A member that is dead for longer is declared lost. */
   readonly deadNodeTimeoutMs: number;
   /** Initial feature level of the cluster (core/model/control-row.ts). */

@@ -100,6 +100,8 @@ function fewerOperations(shrinker: Shrinker<Plan>): Promise<unknown> {
 
 async function simplerEnvironment(shrinker: Shrinker<Plan>): Promise<void> {
   if (shrinker.plan.partitions > 1) await shrinker.try({ ...shrinker.plan, partitions: 1 });
+  const { latencies, ...nearby } = shrinker.plan;
+  if (latencies !== undefined) await shrinker.try(nearby);
   const quiet = withoutNoise(shrinker.plan);
   if (JSON.stringify(quiet) !== JSON.stringify(shrinker.plan)) await shrinker.try(quiet);
   const names = Object.keys(shrinker.plan.limits);
@@ -170,6 +172,7 @@ function faultAmong(
 
 function nodesOf(fault: Exclude<Fault, { kind: 'partition' }>): readonly NodeId[] {
   if (fault.kind === 'configure') return [];
+  if (fault.kind === 'join' || fault.kind === 'leave') return [fault.node, ...(fault.others ?? [])];
   return 'node' in fault ? [fault.node] : [fault.from, fault.to].flat();
 }
 

@@ -7,7 +7,7 @@ import { withConnection } from '../../../cluster/connection.ts';
 import { withMachineTime } from '../../../cluster/data/entry.ts';
 import { jsonFields } from '../../../cluster/data/json-fields.ts';
 import { looksLikePattern, notAPattern } from '../../../cluster/data/wildcards.ts';
-import { expectNode } from '../../../cluster/faults/target.ts';
+import { viaOf } from '../../../cluster/faults/target.ts';
 import { withExplainHint } from '../../../cluster/status/failed-operations.ts';
 import type { VersionVector } from '../../../core/model/ids.ts';
 import type { Db, Fence, Lease, ReadResult } from '../../../database/client/api.ts';
@@ -131,7 +131,7 @@ export async function runOperation<Result>(
   opened?: Cluster,
 ): Promise<Measured<Result>> {
   const cluster = opened ?? (await openCluster(flags.name));
-  const via = flags.via === undefined ? {} : { via: expectNode(flags.via, cluster.nodes) };
+  const via = viaOf(flags, cluster);
   const timeoutMs = flags.timeout === undefined ? {} : { timeoutMs: flags.timeout };
   const fence = flags.fence === undefined ? {} : { fence: flags.fence };
   const signal = cluster.signal && { signal: cluster.signal };

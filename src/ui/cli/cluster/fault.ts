@@ -49,7 +49,7 @@ export const nodesArgument = Args.string({
   required: true,
   multiple: true,
   ignoreStdin: true,
-  description: 'node2, 2, leader, followers, one, minority, majority, all, random',
+  description: 'node2, 2, zone=eu, leader, followers, one, minority, majority, all, random',
 });
 
 /** `node1`: all its links. `node1 node3`: the links between the two. */

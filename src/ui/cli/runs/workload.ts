@@ -6,9 +6,8 @@ import { containingCharsMax } from '../../../foundation/faults/fault.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
 import { count } from '../../../foundation/phrases.ts';
-import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
 import { terminalWidth } from '../../../foundation/wrapping.ts';
-import { resolveFaultTargets } from '../../../harness/runs/fault-targets.ts';
+import { type FaultTargetFacts, resolveFaultTargets } from '../../../harness/runs/fault-targets.ts';
 import type { FoundHistory } from '../../../harness/runs/stored/history-file.ts';
 import { invalidHistory } from '../../../harness/runs/stored/run-timeline.ts';
 import { saveLastVerdict } from '../../../harness/runs/stored/runs.ts';
@@ -115,7 +114,7 @@ export function planOf(workload: string, flags: WorkloadFlags): NamedPlan {
  */
 export async function fitted(
   plan: NamedPlan,
-  cluster: { readonly nodes: readonly string[]; readonly servers?: ServerFacts | undefined },
+  cluster: FaultTargetFacts,
   flags: WorkloadFlags,
 ): Promise<NamedPlan> {
   const targets = await resolveFaultTargets(flags.target, cluster);

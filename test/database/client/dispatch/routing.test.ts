@@ -18,12 +18,13 @@ async function warmUp(): Promise<void> {
   for (const node of cluster.nodes) node.requests.length = 0;
 }
 
-test('the first operation goes to one node, together with a query for the topology', async () => {
-  await cluster.db.put(keyIn(3, 3), 'x');
-  const asked = cluster.nodes.filter((node) => node.requests.length > 0);
-  expect(asked).toHaveLength(1);
-  expect(asked[0]?.frames).toEqual([2]);
-  expect(asked[0]?.of('put')[0]?.forward).toBe(true);
+test('the first operation travels with a query for the topology, and the leader serves it', async () => {
+  const { via } = await cluster.db.put(keyIn(3, 3), 'x');
+  expect(via).toBe('node3');
+  expect(cluster.nodes[0].frames[0]).toBe(2);
+  expect(
+    cluster.nodes.flatMap((node) => node.of('put')).map(({ forward }) => forward),
+  ).not.toContain(true);
 });
 
 test('later operations go to the leader of the partition', async () => {
