@@ -36,7 +36,7 @@ describe('bench', () => {
 
   it('refuses to compare levels with skewed keys', async () => {
     const { code, stderr } = await lab.run(['bench', '--levels', '--distribution', 'zipf']);
-    expect(code).toBe(2);
+    expect(code).toBe(64);
     expect(stderr).toContain('--levels uses its own keys');
   });
 

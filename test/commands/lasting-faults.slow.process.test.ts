@@ -85,7 +85,7 @@ describe('a Raft cluster', () => {
   it('selects the node of replace and leave by a quantity or a role', async () => {
     const replaced = await succeed('replace one --seed 7');
     expect(replaced.stdout).toContain('one: selected node2 (seed 7)');
-    expect(await run('leave all')).toMatchObject({ code: 64 });
+    expect(await run('leave all')).toMatchObject({ code: 5 });
     await succeed('wait --for converged --timeout 200s');
     const { stdout } = await succeed('leave leader --force');
     expect(stdout).toMatch(/^leader: selected (node\d)\nremoved \1:/);
