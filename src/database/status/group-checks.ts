@@ -43,9 +43,10 @@ export function checkGroups(options: CheckOptions): Promise<GroupCheck[]> {
     return { id: groupId(id), view, kind: describeKind(view, id) };
   });
   // The write uses up a log index, which shows in the versions of keys. So prefer a group without any.
+  const sorted = groups.toSorted((a, b) => a.view.keys - b.view.keys);
   const checks = new Map<string, Promise<GroupCheck>>();
-  for (const { id, view, kind } of groups.toSorted((a, b) => a.view.keys - b.view.keys))
-    if (!checks.has(kind)) checks.set(kind, checkGroup(id, view, options));
+  for (const [kind, [first, second]] of Map.groupBy(sorted, ({ kind }) => kind))
+    if (first) checks.set(kind, checkGroup(first, (second ?? first).id, options));
   return Promise.all(groups.map(({ kind }) => checks.get(kind) ?? failed));
 }
 
@@ -59,19 +60,20 @@ function describeKind({ leader, term, voters, commitIndex, reports }: GroupView,
   return JSON.stringify([leader, progress]);
 }
 
+/** `twin` is another group of the same kind, or the group itself if there is none. */
 async function checkGroup(
-  id: GroupId,
-  view: GroupView,
+  { id, view }: { readonly id: GroupId; readonly view: GroupView },
+  twin: GroupId,
   options: CheckOptions,
 ): Promise<GroupCheck> {
   const { requests, facts, timeoutMs } = options;
   if (facts.answers.length === 0 || lacksProcesses(view, facts)) return failed;
   const { group, write, read } = chooseRequests(id, facts);
-  const send = (operation: Operation, how: ReadOptions = {}, ms = timeoutMs) =>
-    requests.run(operation, { ...how, group }, ms).then(() => null, failureOf(facts));
-  const timed = async (operation: Operation, ms: number) => {
+  const send = (operation: Operation, how: ReadOptions & { group?: GroupId }, ms = timeoutMs) =>
+    requests.run(operation, { group, ...how }, ms).then(() => null, failureOf(facts));
+  const timed = async (operation: Operation, ms: number, to = group) => {
     const startedAt = requests.platform.nowMs();
-    const error = await send(operation, {}, ms);
+    const error = await send(operation, { group: to }, ms);
     return { error, tookMs: requests.platform.nowMs() - startedAt };
   };
   // A new client of etcd begins at the first server, which may take a write and then be unable to pass it on.
@@ -83,11 +85,14 @@ async function checkGroup(
   ]);
   // A `get` has half the time of a `put`. The first read gets more, because it may meet an election.
   const readMs = timeoutMs / 2;
-  const last =
-    first.error === null && first.tookMs > readMs / 2 ? await timed(read, readMs) : first;
+  // If that read has caused it, the idle groups still have the old leader. So one of them is read next.
+  const again = chooseRequests(twin, facts);
+  const hasWaited = first.error === null && first.tookMs > readMs / 2;
+  const last = hasWaited ? await timed(again.read, readMs, again.group) : first;
   const canWrite = written.error === null && atFirst?.code !== 'outcome-unknown';
   if (!canWrite || last.error) return { ...failed, canWrite, canRead: !last.error };
-  const isSlow = written.tookMs > timeoutMs / 2 || last.tookMs > readMs / 2;
+  const isSlow =
+    written.tookMs > timeoutMs / 2 || first.tookMs > readMs || last.tookMs > readMs / 2;
   const works = { ...failed, canWrite: true, canRead: true, isSlow };
   const usable = usableVoters(view, facts);
   if (facts.isEtcd) {

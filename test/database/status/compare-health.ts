@@ -112,7 +112,8 @@ async function tryRequests(db: Db, { partitions, pbft }: Shape) {
  *
  * The first request to a leader that cannot serve it causes elections. Their duration is random, so one
  * request may time out and another one not. If the check has failed and the requests have not, both are
- * therefore repeated, and must agree then.
+ * therefore repeated, and must agree then. In the opposite case, the check's own election may have repaired a
+ * degraded cluster. The requests that follow that check must then succeed at their first attempt.
  */
 export async function findMismatch(
   shape: Shape,
@@ -131,6 +132,9 @@ export async function findMismatch(
     unavailable: !atQuorum,
   }[health];
   if (isRight) return null;
+  const tryAfterCheck = (db: Db) => db.status().then(() => tryRequests(db, shape));
+  if (health === 'degraded' && (await duringFaults(shape, faults, tryAfterCheck)).atQuorum)
+    return null;
   const requests = JSON.stringify({ atQuorum, everywhere });
   return `${faults.map(describeFault).join(' + ')}: ${health}: ${healthReason}; ${requests}`;
 }

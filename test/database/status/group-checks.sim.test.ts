@@ -13,6 +13,15 @@ it.each(lastingFaults(three).map((fault) => [describeFault(fault), fault] as con
   async (_, fault) => expect(await findMismatch(three, [fault])).toBeNull(),
 );
 
+it('reads an idle group after an election that only the checked group has had', async () => {
+  const five = shapes['five nodes'];
+  const faults = lastingFaults(five).filter((fault) =>
+    /^drop heartbeat-ack node[12]→/.test(describeFault(fault)),
+  );
+  expect(faults).toHaveLength(2);
+  expect(await findMismatch(five, faults)).toBeNull();
+});
+
 it.each([
   [300, 'healthy: all data is available'],
   [1500, 'degraded: requests are slow, all data is available'],
