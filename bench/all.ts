@@ -1,17 +1,30 @@
-// `npm run bench [-- NAME … FLAGS]`: runs all benchmarks, or the named ones, one after the other, and lists
-// the goals that they missed. Exits with 1 if something is wrong, and otherwise with 2 if a goal was
+// `npm run bench [-- NAME … FLAGS]`: runs the timed benchmarks, or the named ones, one after the other, and
+// lists the goals that they missed. Exits with 1 if something is wrong, and otherwise with 2 if a goal was
 // missed. With --json, stdout has only the results.
 
 import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { type Outcome, readFlags } from './lib/runner.ts';
+import { compareWithEtcd, type Results } from './peers/beside-etcd.ts';
 
-/** The program and its flags, by the name of the benchmark. */
-const benchmarks = new Map<string, readonly [program: string, ...flags: string[]]>([
-  ['peers', ['peers/peers']],
-  ['bulk', ['peers/bulk/main']],
+type Benchmarks = Map<string, readonly [program: string, ...flags: string[]]>;
+
+const million = ['--keys', '1000000'];
+const shorterBulk = [
+  ...['peers/bulk/main', '--keys', '200000', '--rounds', '1', '--no-goals'],
+  ...['--only', 'scan,export,snapshot,restore,reset'],
+] as [string, ...string[]];
+
+/** The program and its flags, by the name of the benchmark. docs/reference/performance.md is one run of these. */
+const timed: Benchmarks = new Map([
+  ['peers', ['peers/peers', '--seconds', '24']],
+  ['bulk', ['peers/bulk/main', ...million]],
+  ['bulk-long-keys', [...shorterBulk, '--shape', 'long-keys']],
+  ['bulk-mixed-values', [...shorterBulk, '--shape', 'mixed-values']],
+  ['bulk-five-nodes', [...shorterBulk, '--nodes', '5']],
   ['commands', ['database/commands']],
-  ['sim', ['simulation/cluster-seeds']],
+  ['sim', ['simulation/cluster-seeds', '--rounds', '40']],
   ['check', ['harness/checker']],
   ['put', ['database/put']],
   ['transactions', ['database/transactions']],
@@ -19,6 +32,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['key-pages', ['database/key-pages']],
   ['failover', ['database/failover']],
   ['recovery', ['database/recovery']],
+  ['recovery-million', ['database/recovery', ...million]],
   ['idle', ['database/idle']],
   ['idle-9', ['database/idle', '--nodes', '9']],
   ['leases', ['database/leases']],
@@ -28,8 +42,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['resize-1', ['database/resize', '--keys', '1']],
   ['grow', ['database/grow']],
   ['regions', ['database/regions']],
-  ['snapshots', ['database/snapshots']],
-  ['rates', ['database/rates']],
+  ['snapshots', ['database/snapshots', '--rounds', '10', ...million]],
   ['rolling', ['database/rolling']],
   ['programs', ['harness/maelstrom-network']],
   ['viewer', ['harness/viewer']],
@@ -37,20 +50,25 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['launcher', ['harness/launcher']],
   ['http', ['database/http']],
   ['redis', ['database/redis']],
-  ['redis-pipelines', ['database/redis-pipelines']],
-  ['simulate', ['correctness/simulated-samples']],
-  ['services', ['simulation/services']],
-  ['search-speed', ['simulation/search-speed']],
-  ['postgres', ['simulation/postgres']],
-  ['requests', ['simulation/requests']],
+  ['redis-pipelines', ['database/redis-pipelines', '--seconds', '1']],
+  ['services', ['simulation/services', '--rounds', '500']],
+  ['postgres', ['simulation/postgres', '--rounds', '200']],
+  ['requests', ['simulation/requests', '--rounds', '20']],
   ['live-requests', ['harness/live-requests']],
+]);
+
+/** These compare two builds, or count the bugs that are found. They run only by name. */
+const others: Benchmarks = new Map([
+  ['rates', ['database/rates']],
+  ['search-speed', ['simulation/search-speed']],
+  ['simulate', ['correctness/simulated-samples']],
   ['classic-bugs', ['correctness/classic-bugs']],
   ['packages', ['correctness/packages']],
   ['samples', ['correctness/live-samples']],
+  ['recipes', ['correctness/recipes']],
 ]);
 
-/** It takes an hour and needs four database servers, so it runs only by name. */
-const recipes = 'recipes';
+const benchmarks: Benchmarks = new Map([...timed, ...others]);
 
 type Verdict = Pick<Outcome, 'broken' | 'missed'>;
 
@@ -74,10 +92,15 @@ function runAll(names: readonly string[], flags: readonly string[]): number {
   const missed: string[] = [];
   for (const name of names) {
     text.write(`\n== ${name}\n`);
-    const verdict = run([...(benchmarks.get(name) ?? [`correctness/${name}`]), ...flags]);
+    const verdict = run([...(benchmarks.get(name) ?? []), ...flags]);
     results[name] = verdict;
     broken.push(...verdict.broken.map((what) => `BROKEN: ${name}: ${what}`));
     missed.push(...verdict.missed.map((what) => `MISSED: ${name}: ${what}`));
+  }
+  if (['peers', 'bulk'].every((name) => 'rows' in (results[name] ?? {}))) {
+    const { table, chart } = compareWithEtcd(results as unknown as Results);
+    text.write(`\n== beside etcd\n${table}\n`);
+    if (process.env.DSYS_WRITE_DOCS) writeFileSync('docs/images/etcd.svg', chart);
   }
   const counts = `benchmarks: ${names.length}, errors: ${broken.length}, missed goals: ${missed.length}`;
   text.write(`\n== summary\n${[...broken, ...missed, counts].join('\n')}\n`);
@@ -89,7 +112,7 @@ const words = process.argv.slice(2);
 const flagsAt = words.findIndex((word) => word.startsWith('-'));
 const wanted = flagsAt < 0 ? words : words.slice(0, flagsAt);
 const flags = words.slice(wanted.length);
-const known = [...benchmarks.keys(), recipes];
+const known = [...benchmarks.keys()];
 
 /** Each benchmark reads the flags for itself, so without this, all of them would report the same mistake. */
 function findMistake(): string | null {
@@ -105,7 +128,7 @@ function findMistake(): string | null {
 
 const mistake = findMistake();
 if (mistake === null)
-  process.exitCode = runAll(wanted.length > 0 ? wanted : [...benchmarks.keys()], flags);
+  process.exitCode = runAll(wanted.length > 0 ? wanted : [...timed.keys()], flags);
 else {
   const usage = `docs/internals/benchmarks.md lists the flags. The benchmarks are ${known.join(', ')}`;
   process.stderr.write(`${mistake}\n${usage}\n`);

@@ -43,7 +43,7 @@ export type ReplicaView<Value> = Value & {
   readonly lastIndex: number;
   /** The last entries of the partition's log, for any key. null: PBFT and etcd do not show a log. */
   readonly log: readonly LoggedEntry<Value>[] | null;
-  /** The voters of the partition, including those that are down. Older nodes do not report them. */
+  /** The voters of the partition, including those that are down. Absent if the node does not report them. */
   readonly voters?: readonly string[];
 };
 

@@ -19,13 +19,18 @@ interface Panel {
 
 const width = 720;
 const rowHeight = 26;
-const barWidth = 420;
+/** The room for a label and its bar. */
+const rowWidth = 530;
 
-export function barChart(title: string, panels: readonly Panel[]): string {
+export function barChart(
+  title: string,
+  panels: readonly Panel[],
+  { labelWidth = 110 } = {},
+): string {
   const body: string[] = [];
   let height = 20;
   for (const panel of panels) {
-    body.push(drawPanel(panel, height));
+    body.push(drawPanel(panel, height, labelWidth));
     height += (panel.bars.length + 1) * rowHeight + 18;
   }
   return [
@@ -39,12 +44,12 @@ export function barChart(title: string, panels: readonly Panel[]): string {
   ].join('\n');
 }
 
-function drawPanel({ title, bars, full }: Panel, top: number): string {
+function drawPanel({ title, bars, full }: Panel, top: number, labelWidth: number): string {
   const most = full ?? Math.max(1e-9, ...bars.map(({ value }) => value));
-  const left = 130;
+  const left = 20 + labelWidth;
   const rows = bars.map(({ label, value, text, isMarked }, at) => {
     const y = top + (at + 1) * rowHeight;
-    const length = Math.round((barWidth * value) / most);
+    const length = Math.round(((rowWidth - labelWidth) * value) / most);
     return [
       `<text x="20" y="${y + 4}" fill="#374151">${label}</text>`,
       `<rect x="${left}" y="${y - 9}" width="${Math.max(1, length)}" height="16" rx="3"`,
