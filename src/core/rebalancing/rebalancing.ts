@@ -89,6 +89,7 @@ export class Rebalancer {
     this.#removalCheck = new RemovalCheck({
       ...options,
       self,
+      likelyLeaders: (group) => this.#releases.likelyLeaders(group),
       onRetired: (replica, leader, answer) => this.#retire(replica, leader, answer),
       onRemoved: () => this.onRemoved(),
     });
@@ -174,7 +175,7 @@ export class Rebalancer {
         this.#releases.onAsk(from, message);
         return;
       case 'released':
-        this.#releases.onAnswer(message);
+        this.#releases.onAnswer(from, message);
         return;
       case 'report-released':
         this.#departures.onReport(message);

@@ -41,6 +41,8 @@ export class Releases {
   readonly #options: ReleasesOptions;
   /** Dropped groups that have not released this node yet, and how often they were asked. */
   readonly #unreleased = new Map<GroupId, number>();
+  /** The leader of each group that has last answered or reminded this node. */
+  readonly #remindedBy = new Map<GroupId, NodeId>();
   #sinceAsked = 0;
 
   constructor(options: ReleasesOptions) {
@@ -97,7 +99,8 @@ export class Releases {
     outbox.send(from, { kind: 'released', group, merged, released });
   }
 
-  onAnswer(answer: Released): void {
+  onAnswer(from: NodeId, answer: Released): void {
+    this.#remindedBy.set(answer.group, from);
     const replica = this.#options.replicas.get(answer.group);
     if (replica !== undefined) {
       if (replica.retiredTo === null) return;
@@ -122,12 +125,23 @@ export class Releases {
     }
   }
 
+  /**
+   * The desired voters, and the leader that has last answered. That one is not desired if it waits for its own
+   * successor, which may be down.
+   */
+  likelyLeaders(group: GroupId): readonly NodeId[] {
+    const row = this.#options.replicas.controlRow;
+    const voters = row === null ? [] : desiredRow(row, group).voters;
+    const last = this.#remindedBy.get(group);
+    return last === undefined || voters.includes(last) ? voters : [...voters, last];
+  }
+
   /** Asks the members of the group one after the other; the leader answers. */
   #askForRelease(group: GroupId, asked: number): void {
-    const { replicas, self, liveness, outbox } = this.#options;
-    const row = replicas.controlRow;
-    const voters = row === null ? [] : desiredRow(row, group).voters;
-    const others = voters.filter((node) => node !== self && liveness.reachable(node));
+    const { self, liveness, outbox } = this.#options;
+    const others = this.likelyLeaders(group).filter(
+      (node) => node !== self && liveness.reachable(node),
+    );
     const to = others[asked % Math.max(1, others.length)];
     this.#unreleased.set(group, asked + 1);
     if (to !== undefined) outbox.send(to, { kind: 'ask-release', group, pending: [] });
@@ -159,6 +173,7 @@ export interface RemovalCheckOptions {
   readonly replicas: Replicas;
   readonly liveness: Liveness;
   readonly outbox: Outbox;
+  readonly likelyLeaders: Releases['likelyLeaders'];
   /** Called when `leader` has said that the replica is no longer part of its group. */
   readonly onRetired: (replica: Replica, leader: NodeId, answer: NotAMember) => void;
   /** This node was removed from the cluster. */
@@ -301,10 +316,11 @@ export class RemovalCheck {
   }
 
   #whoMayLead(replica: Replica): readonly NodeId[] {
-    const { replicas, liveness, self } = this.#options;
-    const row = replicas.controlRow;
-    const desired = row === null ? [] : desiredRow(row, replica.group).voters;
-    const nodes = new Set([...membersOf(replica.raft.configuration), ...desired]);
+    const { likelyLeaders, liveness, self } = this.#options;
+    const nodes = new Set([
+      ...membersOf(replica.raft.configuration),
+      ...likelyLeaders(replica.group),
+    ]);
     return [...nodes].filter((node) => node !== self && liveness.reachable(node)).sort(compareIds);
   }
 }

@@ -2,7 +2,11 @@
 
 import { expect, it } from 'vitest';
 import { groupId, logIndex, type NodeId, term } from '../../../src/core/model/ids.ts';
-import { RemovalCheck, type RemovalCheckOptions } from '../../../src/core/rebalancing/releases.ts';
+import {
+  Releases,
+  RemovalCheck,
+  type RemovalCheckOptions,
+} from '../../../src/core/rebalancing/releases.ts';
 import type { Replica } from '../../../src/core/replicas/replica.ts';
 import { node1, node2, node3 } from './world.ts';
 
@@ -20,6 +24,7 @@ function retires(voters: readonly NodeId[]): boolean {
     replicas: { all: [replica], get: () => replica, controlRow: null },
     liveness: { reachable: () => true },
     outbox: { send: () => undefined },
+    likelyLeaders: () => [],
     onRetired: () => {
       isRetired = true;
     },
@@ -39,4 +44,22 @@ it('a replica whose configuration does not contain it believes a response with a
 
 it('a replica that was added again later does not believe it', () => {
   expect(retires([node1, node2, node3])).toBe(false);
+});
+
+it('a replica asks a leader that has reminded it, even if it knows only other members', () => {
+  const configuration = { voters: [node1, node3], votersOutgoing: [], learners: [], epoch: 1 };
+  const replica = { group, raft: { leader: null, configuration }, retiredTo: null };
+  const asked: NodeId[] = [];
+  const options = {
+    self: node3,
+    dropped: [],
+    replicas: { all: [replica], get: () => replica, controlRow: null },
+    liveness: { reachable: () => true },
+    outbox: { send: (to: NodeId) => asked.push(to) },
+    likelyLeaders: () => releases.likelyLeaders(group),
+  };
+  const releases: Releases = new Releases(options as never);
+  releases.onAnswer(node2, { kind: 'released', group, merged: [], released: false });
+  new RemovalCheck(options as never).tick(10_000, false);
+  expect(asked).toEqual([node1, node2]);
 });
