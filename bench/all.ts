@@ -16,7 +16,7 @@ const shorterBulk = [
   ...['--only', 'scan,export,snapshot,restore,reset'],
 ] as [string, ...string[]];
 
-/** The program and its flags, by the name of the benchmark. docs/reference/performance.md is one run of these. */
+/** The program and its flags, by the name of the benchmark. These are in docs/reference/performance.md. */
 const timed: Benchmarks = new Map([
   ['peers', ['peers/peers', '--seconds', '24']],
   ['bulk', ['peers/bulk/main', ...million]],

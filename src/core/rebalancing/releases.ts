@@ -126,8 +126,8 @@ export class Releases {
   }
 
   /**
-   * The desired voters, and the leader that has last answered. That one is not desired if it waits for its own
-   * successor, which may be down.
+   * The desired voters, and the leader that has last answered. That one is not desired if it waits for its
+   * own successor, which may be down.
    */
   likelyLeaders(group: GroupId): readonly NodeId[] {
     const row = this.#options.replicas.controlRow;
