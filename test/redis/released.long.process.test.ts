@@ -17,7 +17,6 @@ import {
   collectionKeys,
   connectOnce,
   contents,
-  fill,
   internalKeys,
   numbers,
   patiently,
@@ -56,6 +55,12 @@ async function expectWhole(redis: Redis, count: number): Promise<void> {
   expect(found).toEqual(collectionKeys.map(() => numbers(count)));
   const pending = await vi.waitFor(() => redis.xpending('stream', 'group'), patiently);
   expect(pending).toEqual([199, '1-1', '1-199', [['reader', '199']]]);
+}
+
+/** A migration can time out on a busy machine, and may still commit, so the repetition has a condition. */
+async function addOnce(redis: Redis, element: number): Promise<void> {
+  const script = `if redis.call('hexists', 'hash', ARGV[1]) == 0 then ${addToAll} end`;
+  await vi.waitFor(() => redis.eval(script, 0, element), patiently);
 }
 
 /** The logs to which the collections refer. */
@@ -118,7 +123,7 @@ test('the snapshot is whole, also after its collections have moved to logs', asy
   const db = await openDb();
   await expectWhole(redis, stored);
   expect(await internalKeys(db)).toEqual([]);
-  await fill(redis, [String(stored)]);
+  await addOnce(redis, stored);
   expect(await logsInUse(db)).toHaveLength(collectionKeys.length);
   await dsys('kill redis');
   await dsys('start redis');
@@ -145,7 +150,7 @@ test.each([
 
     using redis = await startGateway();
     await expectWhole(redis, count);
-    await fill(redis, [String(count)]);
+    await addOnce(redis, count);
     const inUse = await logsInUse(db);
     expect(inUse).toHaveLength(collectionKeys.length);
     await vi.waitFor(async () => expect(await registeredLogs(db)).toEqual(inUse), patiently);

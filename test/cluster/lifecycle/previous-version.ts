@@ -8,7 +8,7 @@ import { execa } from 'execa';
 const root = new URL('../../..', import.meta.url).pathname;
 const copied = ['bin', 'package.json', 'src', 'tsconfig.json', 'commands', 'templates', '.build'];
 
-const newest = 'featureLevelOfThisBuild: number = features.mergedExpiry';
+const newest = /featureLevelOfThisBuild: number = features\.\w+/;
 
 /** Builds it below `directory` and returns the path of its command line. */
 export async function buildPreviousVersion(directory: string): Promise<string> {
@@ -16,8 +16,8 @@ export async function buildPreviousVersion(directory: string): Promise<string> {
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));
   const path = join(directory, 'src/core/model/control-row.ts');
   const text = readFileSync(path, 'utf8');
-  if (!text.includes(newest)) throw new Error(`expected ${newest} in ${path}`);
-  writeFileSync(path, text.replace(newest, `${newest} - 1`));
+  if (!newest.test(text)) throw new Error(`expected ${newest} in ${path}`);
+  writeFileSync(path, text.replace(newest, '$& - 1'));
   await execa(process.execPath, ['.build/build.ts'], { cwd: directory });
   return join(directory, 'bin/dsys.js');
 }
