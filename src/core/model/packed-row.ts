@@ -73,7 +73,11 @@ export function listPacked({ keys, rows }: PackedEntries): PackedEntry[] {
 }
 
 /** The value is a slice of the page. */
-export function unpackEntry({ key, view, start }: PackedEntry) {
+export function unpackEntry({ key, view, start }: PackedEntry): {
+  key: string;
+  value: Uint8Array;
+  version: Version;
+} {
   const offset = view.byteOffset + start + packedHeadBytes;
   const value = new Uint8Array(view.buffer, offset, readSize(view, start) - packedHeadBytes);
   return { key, value, version: readVersion(view, start) };
