@@ -50,7 +50,11 @@ export async function simulatedStory(): Promise<readonly TimelineEvent[]> {
 }
 
 async function simulateWith(faults: readonly Fault[]): Promise<readonly TimelineEvent[]> {
-  const drawn = generatePlan('story', { nodes: 5, ticks: 3000, members: 'fixed' });
+  const {
+    zones: _zones,
+    latencies: _latencies,
+    ...drawn
+  } = generatePlan('story', { nodes: 5, ticks: 3000, members: 'fixed' });
   const plan = {
     ...drawn,
     partitions: 8,

@@ -2,7 +2,7 @@
 
 import { beforeAll, describe, expect, it } from 'vitest';
 import { groupOfKey } from '../../../../../src/foundation/wire/key-hash.ts';
-import { ClusterState, clusterStateAt } from '../../../../../src/timeline/cluster-state.ts';
+import { ClusterState } from '../../../../../src/timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../../../../src/timeline/event.ts';
 import { summaryOf } from '../../../../../src/ui/viewer/page/descriptions.ts';
 import { EventStore } from '../../../../../src/ui/viewer/page/state/event-store.ts';
@@ -12,12 +12,9 @@ import { State } from '../../../../../src/ui/viewer/page/state/shown-state.ts';
 import { simulatedStory } from '../../../../browser/timelines.ts';
 
 let story: readonly TimelineEvent[] = [];
-let firstLeader: string | undefined;
 
 beforeAll(async () => {
   story = await simulatedStory();
-  firstLeader = clusterStateAt(story, 4000).leaderOf(0)?.node;
-  expect(firstLeader).toMatch(/^node\d$/);
 });
 
 const stateOf = (events: readonly TimelineEvent[]): State => {
@@ -46,7 +43,7 @@ describe('EventStore', () => {
     const eventStore = fill({ segmentEvents: 100, eventsMax: 1500 });
     expect(eventStore.thinUntil).toBeGreaterThan(10_000);
     expect([...eventStore.between(0, 40_000)].length).toBeLessThan(1700);
-    expect(eventStore.clusterStateAt(4000).leaderOf(0)).toEqual({ node: firstLeader, term: 1 });
+    expect(eventStore.clusterStateAt(4000).leaderOf(0)).toEqual({ node: 'node1', term: 1 });
   });
 
   it('drops the oldest segments in the end', () => {
@@ -67,7 +64,7 @@ describe('EventStore', () => {
 describe('State', () => {
   it('begins a finished run when it has a leader', () => {
     const { clusterState, playhead } = stateOf(story);
-    expect(clusterState.leaderOf(0)?.node).toBe(firstLeader);
+    expect(clusterState.leaderOf(0)?.node).toBe('node1');
     expect(playhead.isPlaying).toBe(false);
   });
 
