@@ -62,6 +62,8 @@ async function simulateWith(faults: readonly Fault[]): Promise<readonly Timeline
     leaders: 'together' as const,
     clocks: { offMsMax: 0, clientsOffMs: [] },
     network: { delayMin: 1, delayMax: 2, loss: 0, dup: 0, reorder: 0 },
+    disk: { delayMin: 0, delayMax: 1 },
+    pace: { lazy: 0 },
     limits: {},
     faults: faults.map((fault, id) => ({ id: id + 1, turn: 0, fault })),
   };

@@ -71,13 +71,16 @@ async function screenshot(page: Page, name: string): Promise<void> {
 }
 
 /** The last leader of the control group that was elected before `t`. */
-function leaderAt(t: number): { node: string; term: number } {
+function leaderAt(t: number): { node: string; term: number; t: number } {
   const elected = story.findLast(
     (event) => event.kind === 'role' && event.t < t && event.group === 0 && event.role === 'leader',
   );
   if (elected?.kind !== 'role') throw new Error(`there is no leader at ${t}`);
   return elected;
 }
+
+/** The majority has elected a leader, and the former one has not stepped down yet. */
+const withTwoLeaders = () => Math.round(leaderAt(14_000).t) + 50;
 
 describe('a simulated run', () => {
   it('shows the leader, and the earlier one after going back', async () => {
@@ -113,11 +116,11 @@ describe('a simulated run', () => {
   it('shows both sides of a partition, with the former leader', async () => {
     const address = await serve(finished(story));
     const former = leaderAt(12_000);
-    const leader = leaderAt(13_050);
+    const leader = leaderAt(withTwoLeaders());
     expect(former.node).not.toBe(leader.node);
     for (const colorScheme of ['light', 'dark'] as const) {
       const { page } = await openPage(browser, address, { colorScheme });
-      await seek(page, 13_050);
+      await seek(page, withTwoLeaders());
       const majority = `3 of 5 nodes: ${leader.node} leads the control group in term ${leader.term}`;
       const minority = `2 of 5 nodes: ${former.node} believes it leads the control group in term ${former.term}`;
       await page.getByText(majority).waitFor();
@@ -131,8 +134,8 @@ describe('a simulated run', () => {
   it('fits on a phone', async () => {
     const viewport = { width: 390, height: 844 };
     const { page } = await openPage(browser, await serve(finished(story)), { viewport });
-    await seek(page, 13_050);
-    await page.getByText(`3 of 5 nodes: ${leaderAt(13_050).node} leads`).waitFor();
+    await seek(page, withTwoLeaders());
+    await page.getByText(`3 of 5 nodes: ${leaderAt(withTwoLeaders()).node} leads`).waitFor();
     await screenshot(page, 'viewer-narrow');
     for (const tab of ['Nodes', 'Keys', 'Faults', 'Events']) {
       await page.getByRole('tab', { name: tab }).click();
