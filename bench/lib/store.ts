@@ -29,9 +29,9 @@ export interface Store {
 
 export const smallValue = new Uint8Array(100).fill(120);
 
-/** How often and for how long a write is retried. */
+/** How often and for how long a write is retried. etcd is slow to start with a million keys. */
 const everyMs = 20;
-const limitMs = 30_000;
+const limitMs = 180_000;
 
 /**
  * Starts a write every 20 ms and resolves when the first one succeeds. A write that was sent to the
@@ -39,7 +39,7 @@ const limitMs = 30_000;
  */
 export function firstPut(put: () => Promise<unknown>): Promise<void> {
   return new Promise((resolve, reject) => {
-    let last: unknown = null;
+    let last: unknown = new Error('no put got a response');
     const fail = (error: unknown): void => {
       last = error;
     };

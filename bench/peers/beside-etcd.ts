@@ -4,7 +4,9 @@
 import { barChart } from '../../src/ui/terminal/bar-chart.ts';
 
 export interface Results {
-  readonly peers: { rows: { what: string; dsys: number; peer: number; unit: string }[] };
+  readonly peers: {
+    rows: { what: string; dsys: number; peer: number; peerName: string; unit: string }[];
+  };
   readonly bulk: { rows: { row: string; ms: Record<string, number> }[] };
 }
 
@@ -20,7 +22,9 @@ const speedShownMax = 4;
 
 export function compareWithEtcd({ peers, bulk }: Results): { table: string; chart: string } {
   const rows = [
-    ...peers.rows.map(({ what, dsys, peer, unit }) => rowOf(what, dsys, peer, unit)),
+    ...peers.rows
+      .filter(({ peerName }) => peerName.startsWith('etcd'))
+      .map(({ what, dsys, peer, unit }) => rowOf(what, dsys, peer, unit)),
     ...bulk.rows.map(({ row, ms }) => {
       const [dsys = 0, etcd = 0] = Object.values(ms);
       return rowOf(row, dsys, etcd, 'ms');
