@@ -252,15 +252,18 @@ export class Watch implements Changes {
       await this.#waitWhile(this.#wakeWriters, () => this.#isFull && !this.#isAwaited(asked));
   }
 
-  /** One attempt for all of these partitions. */
+  /**
+   * If the request fails, it is repeated once its first partition responds. A request for each partition
+   * would overload a node that has many watchers and has only been slow for a moment.
+   */
   async #askTogether(groups: readonly GroupId[], question: Question) {
     const [group, ...others] = groups;
     if (group === undefined || !this.#isSharing) return { pages: [], unserved: groups };
     const operation = this.#operation(group, question, others);
     const send = () => this.#request(operation, undefined).catch(ignoreFailure);
-    const result = await (question === 'missing'
-      ? sendOnce(this.#requests, operation, send)
-      : send());
+    const attempt = () =>
+      question === 'missing' ? sendOnce(this.#requests, operation, send) : send();
+    const result = (await attempt()) ?? (await this.#ask(group, 'present').then(attempt));
     if (result === null) return { pages: [], unserved: groups };
     if (result.unserved === undefined) this.#isSharing = false;
     const { upTo, changes, others: pages = [], unserved = others } = result;

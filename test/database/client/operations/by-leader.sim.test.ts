@@ -20,6 +20,15 @@ const lost = {
   for: 2000,
 } as const;
 
+const slow = {
+  kind: 'clients',
+  how: 'slow',
+  delayMs: 3000,
+  first: null,
+  at: tick(500),
+  for: 500,
+} as const;
+
 /** Returns a function that lists the requests of this kind since its last call. */
 function spyOn(kind: string) {
   const run = vi.spyOn(Requests.prototype, 'run');
@@ -106,3 +115,19 @@ it('a change in any partition reaches an idle watch at once', () =>
     }
     await watch.return?.();
   }, spread));
+
+it('a watch stays with one request for each leader while the nodes are too slow to respond', () =>
+  inCluster(
+    async (db, { sleep, now }) => {
+      await sleep(3000);
+      const watch = db.watch({ prefix: '' });
+      await watch.ready;
+      const sent = spyOn('watch');
+      await sleep(14_000 - now());
+      expect(new Set(sent().map(({ group }) => group)).size).toBe(3);
+      await db.put('a', 'v');
+      expect(await take(watch, 1)).toEqual(['a=v']);
+      await watch.return?.();
+    },
+    { ...spread, faults: [node1, node2, node3].map((node) => ({ ...slow, node })) },
+  ));
