@@ -124,7 +124,7 @@ it('a watch stays with one request for each leader while the nodes are too slow 
       await watch.ready;
       const sent = spyOn('watch');
       await sleep(14_000 - now());
-      expect(new Set(sent().map(({ group }) => group)).size).toBe(3);
+      expect(new Set(sent().map((each) => 'group' in each && each.group)).size).toBe(3);
       await db.put('a', 'v');
       expect(await take(watch, 1)).toEqual(['a=v']);
       await watch.return?.();
