@@ -14,7 +14,13 @@ import {
   expectSimulated,
   type ProgramAttempt,
 } from './verdicts/failure-error.ts';
-import { createResult, expectProof, type Finding, formatPass } from './verdicts/search-verdict.ts';
+import {
+  createResult,
+  expectNoGuess,
+  expectProof,
+  type Finding,
+  formatPass,
+} from './verdicts/search-verdict.ts';
 import { expectSameInWorker } from './workers/workers.ts';
 
 export async function searchAndReport(
@@ -38,6 +44,7 @@ export async function searchAndReport(
 async function pass(found: Finding, reporter: Reporter): Promise<SimulateResult> {
   expectProof(found, reporter.settings);
   const result = createResult(found, await reporter.saveExcuses(found.totals.excuses));
+  expectNoGuess(result, found.totals);
   for (const line of formatPass(result, found.totals, reporter.settings))
     process.stderr.write(`${line}\n`);
   return result;

@@ -117,7 +117,7 @@ describe('a fault excuses', () => {
         ]),
     ],
   ])('%s', async (_, program) => {
-    expect((await simulate(delays, program)).undecided).toBeGreaterThan(0);
+    expect(await countUndecided(delays, program)).toBeGreaterThan(0);
   });
 
   test('a timeout of the test, if the fault has delayed a server behind its server', async () => {
@@ -137,8 +137,8 @@ describe('a fault excuses', () => {
       const poll = () => http.get('http://web', (response) => response.resume()).on('error', shutDown);
       setInterval(poll, 100);`;
     const programs = { web, api: { file: fileWith('graceful.cjs', source) } };
-    const result = await simulate({ ...resets, programs }, ({ sleep }) => sleep(500));
-    expect(result.excusedCrashes).toBeGreaterThan(0);
+    const { details } = await failure({ ...resets, programs }, ({ sleep }) => sleep(500));
+    expect(details).toMatchObject({ verdict: 'unknown', excused: [{ program: 'api' }] });
   });
 });
 
@@ -454,7 +454,7 @@ describe('after the faults', () => {
       });`;
     const programs = { web, api: { file: fileWith('drains.cjs', source) } };
     const result = await simulate(
-      { seeds: 15, faults: ['reset'], programs },
+      { seeds: 15, faults: ['reset'], programs, expectedErrors: ['exit code 1'] },
       async ({ heal, sleep }) => {
         await sleep(50);
         await heal();
@@ -555,7 +555,9 @@ test('an exit later in a start that a fault has hit is excused, if the next star
     const programs = { web, app: { file: fileWith(name, source) } };
     return { out, seeds: 8, faults: ['reset'], programs } as const;
   };
-  expect((await simulate(starting('again.mjs', ''))).excusedCrashes).toBeGreaterThan(0);
+  const { details } = await failure(starting('again.mjs', ''));
+  expect(details).toMatchObject({ verdict: 'unknown', excused: [{ program: 'app' }] });
+  await simulate({ ...starting('again.mjs', ''), expectedErrors: ['exit code 1'] });
   const { message } = await failure(starting('never.mjs', 'process.exit(0)'));
   expect(message).toContain('app does not start after the faults');
 });

@@ -31,8 +31,8 @@ function fileWith(name: string, source: string) {
 }
 
 /** Options with a job that ends with this error if its request fails. */
-function failingWith(createError: () => unknown) {
-  const job: Program = () => post().catch(() => Promise.reject(createError()));
+function failingWith(createError: (cause: unknown) => unknown) {
+  const job: Program = () => post().catch((cause) => Promise.reject(createError(cause)));
   return { ...resets, programs: { web, job } };
 }
 
@@ -46,7 +46,7 @@ describe('expectedErrors', () => {
     async (pattern) => {
       const { excusedCrashes } = await simulate({ ...options, expectedErrors: [pattern] });
       expect(excusedCrashes).toBeGreaterThan(1);
-      expect(said).not.toContain('assumed');
+      expect(said).not.toContain('expectedErrors');
     },
   );
 
@@ -133,11 +133,29 @@ describe('expectedErrors', () => {
   );
 });
 
-describe('a pass', () => {
+describe("an error of the program's own after a fault", () => {
   test.each<[string, () => unknown]>([
-    ['ids', () => new Error(`order ${crypto.randomUUID()} (a/b) failed\nsecond line`)],
-    ['quotes', () => new Error(`can't read "C:\\x"`)],
-    ['no message', () => new Error()],
+    ['an error', () => new Error('money is lost')],
+    ['a wrapped one', () => new Error('failed', { cause: new Error('money is lost') })],
+    ['a string', () => 'money is lost'],
+  ])('leaves no verdict until expectedErrors has it: %s', async (_, createError) => {
+    const options = failingWith(createError);
+    const { message, details } = await failure(options);
+    expect(details.verdict).toBe('unknown');
+    expect(message).toMatch(/^job has ended after a fault.*money is lost.*dsys replay/s);
+    const expectedErrors = runInNewContext(String(/expectedErrors: (.*)/.exec(message)?.[1]));
+    expect((await simulate({ ...options, expectedErrors })).excusedCrashes).toBeGreaterThan(0);
+  });
+});
+
+describe('a pass', () => {
+  test.each<[string, (cause: unknown) => unknown]>([
+    [
+      'ids',
+      (cause) => new Error(`order ${crypto.randomUUID()} (a/b) failed\nsecond line`, { cause }),
+    ],
+    ['quotes', (cause) => new Error(`can't read "C:\\x"`, { cause })],
+    ['no message', (cause) => new Error('', { cause })],
   ])('prints the expectedErrors that accept its excuses: %s', async (_, createError) => {
     const options = failingWith(createError);
     const { excused, excusedCrashes, traceHash } = await simulate(options);
@@ -149,7 +167,7 @@ describe('a pass', () => {
   });
 
   test('stays one if its replay files cannot be written', async () => {
-    const options = { ...failingWith(() => new Error('down')), out: fileWith('taken', '').file };
+    const options = { ...failingWith((cause) => cause), out: fileWith('taken', '').file };
     expect((await simulate(options)).excused).toMatchObject([{ replay: null }]);
   });
 

@@ -93,4 +93,6 @@ export interface Excuse {
   readonly text: ErrorText;
   readonly location: string | null;
   readonly fault: FaultName;
+  /** True if only its timing connects the error with the fault, and the user has not accepted it. */
+  readonly isGuess: boolean;
 }

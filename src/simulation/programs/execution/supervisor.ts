@@ -5,6 +5,7 @@ import type { Step } from '../../../verification/trace/steps.ts';
 import { unsettledAwait } from '../../runtime/process/script-process.ts';
 import { seedTuning } from '../../search/tuning.ts';
 import type { ErrorEnding } from './contract.ts';
+import { isOwnError } from './excuses/bugs.ts';
 import type { Cause } from './excuses/event-causes.ts';
 import { isExpected } from './expected-errors.ts';
 import { describeEnd, type ProcessEnd } from './process-end.ts';
@@ -54,6 +55,7 @@ export class Supervisor {
         text,
         location: thrown?.location ?? null,
         fault: cause.fault,
+        isGuess: run.settings.expectedErrors === null && isOwnError(end.error),
       });
       run.recovery.onExcused(name, cause);
     }

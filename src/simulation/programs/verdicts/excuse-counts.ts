@@ -27,6 +27,7 @@ const kindsMax = 20;
 
 export class ExcuseCounts {
   excusedCrashes = 0;
+  firstGuess: Excuse | undefined;
   /** The excuses beyond `kindsMax` kinds. */
   #unlisted = 0;
   readonly #kinds = new Map<string, ExcuseKind>();
@@ -50,6 +51,7 @@ export class ExcuseCounts {
       kind.varies ||= formatPattern(text) !== formatPattern(kind.first.text);
       this.#unlisted += Number(!this.#kinds.has(key));
       this.excusedCrashes += Number(program !== 'test');
+      if (excuse.isGuess) this.firstGuess ??= excuse;
     }
   }
 
@@ -64,7 +66,7 @@ export class ExcuseCounts {
       this.kinds.map(({ first, varies }) => formatPattern(first.text, varies)),
     );
     const suggestion = [
-      '  Faults are assumed to have caused these errors. To accept only these, pass',
+      '  To accept these errors after a fault, and no others, pass',
       `  expectedErrors: [${[...patterns].join(', ')}]`,
     ];
     return [

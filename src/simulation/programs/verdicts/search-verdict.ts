@@ -76,6 +76,22 @@ export function createResult(found: Finding, excused: readonly ExcusedError[]): 
   };
 }
 
+/** Throws if a process has ended with an error of its own after a fault, which may report a bug. */
+export function expectNoGuess(result: SimulateResult, { excuses }: Totals): void {
+  if (excuses.firstGuess === undefined) return;
+  const { program, message } = excuses.firstGuess;
+  const { seeds, undecided, evidence, excused } = result;
+  throw new DsysError({
+    code: 'not-as-expected',
+    message: [
+      `${program} has ended after a fault, and only you can tell whether this is a bug: ${message}`,
+      ...excuses.format(excused, true),
+    ].join('\n'),
+    hint: 'if it is a bug, write that check with assert to get a counterexample',
+    details: { seeds, verdict: 'unknown', evidence, undecided, excused },
+  });
+}
+
 /** What a pass has covered, and what it has excused. */
 export function formatPass(
   { seeds, undecided, excusedCrashes, excused }: SimulateResult,

@@ -2,6 +2,7 @@
 // errors such as a TypeError, and the checks that a program makes with `if` and `throw`.
 
 import { types } from 'node:util';
+import { DsysError } from '../../../../foundation/errors.ts';
 import { type Frame, framesIn } from '../../../guest/source-locations.ts';
 import { callSiteOf } from './call-sites.ts';
 
@@ -78,6 +79,17 @@ export function isFailedCheck(error: unknown): boolean {
   if (!sites.some(({ isThrown }) => isThrown) || sites.some(({ isInHandler }) => isInHandler))
     return false;
   return sites.some(({ isConditional }) => isConditional);
+}
+
+/**
+ * Has the user's code made up this error, or one that it wraps? Then only the user knows whether it means
+ * "the link is down" or "money is lost". The same holds for an exit without an error.
+ */
+export function isOwnError(error: unknown, path: readonly unknown[] = []): boolean {
+  if (error instanceof DsysError || Object(error).syscall !== undefined) return false;
+  const wrapped = wrappedErrorsOf(error).filter((inner) => !path.includes(inner));
+  if (wrapped.length > 0) return wrapped.some((inner) => isOwnError(inner, [...path, error]));
+  return !isError(error) || framesOf(error)[0]?.owner === 'user';
 }
 
 export function isInHandler(frames: readonly Frame[]): boolean {
