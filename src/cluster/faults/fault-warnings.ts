@@ -51,6 +51,11 @@ export function faultWarnings(
   ];
 }
 
+/** Does the warning mean that its faults have not tested what they were meant to? */
+export function missesTarget({ kind }: FaultWarning): boolean {
+  return ['bypass', 'udp', 'no-links', 'no-traffic'].includes(kind);
+}
+
 const marks: Readonly<Record<FaultWarning['kind'], string>> = {
   bypass: 'bypassed',
   udp: 'uses UDP',

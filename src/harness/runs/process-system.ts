@@ -2,7 +2,7 @@
 // can end them and say which have missed their target.
 
 import { type Cluster, consensusOf, kindOf } from '../../cluster/cluster.ts';
-import { directClients, faultWarnings } from '../../cluster/faults/fault-warnings.ts';
+import { directClients, faultWarnings, missesTarget } from '../../cluster/faults/fault-warnings.ts';
 import { endFaults, startFaults } from '../../cluster/faults/faults.ts';
 import type { PortPair } from '../../cluster/ports/port-occupant.ts';
 import { actOnNodes } from '../../cluster/processes/node-actions.ts';
@@ -116,15 +116,15 @@ export class ProcessSystem implements SystemUnderTest {
    */
   #review(): void {
     for (const effect of this.#faults.values()) this.#missed.delete(effect);
-    for (const { kind, faults, message, hint } of faultWarnings(this.cluster, [], this.#direct)) {
+    for (const warning of faultWarnings(this.cluster, [], this.#direct)) {
+      const { kind, faults, message, hint } = warning;
       const effects = faults
         .flatMap((id) => this.#faults.get(id) ?? [])
         .filter((effect) => kind !== 'udp' || needsLink(effect));
       const isBypass = kind === 'bypass' || kind === 'udp';
       if (isBypass && effects.length > 0) this.bypass = `${message}; ${hint}`;
       this.#warnings.add(message);
-      if (isBypass || kind === 'no-links' || kind === 'no-traffic')
-        for (const effect of effects) this.#missed.add(effect);
+      if (missesTarget(warning)) for (const effect of effects) this.#missed.add(effect);
     }
   }
 

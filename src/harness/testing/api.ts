@@ -133,8 +133,8 @@ export interface TestCluster extends AsyncDisposable {
   /** Ends all faults. It neither starts nor resumes nodes. */
   heal(): Promise<void>;
   /**
-   * Reports why faults currently have no effect, for example because servers bypass the proxy. Starting a
-   * fault, `heal` and `stop` also emit these as process warnings of the type `DsysWarning`.
+   * Reports why faults currently have no effect, for example because servers bypass the proxy. A fault that
+   * has missed its target makes `cleanup` and `stop` reject, unless the test has read its warning here.
    */
   warnings(): Promise<readonly FaultWarning[]>;
 
@@ -176,11 +176,11 @@ export interface TestCluster extends AsyncDisposable {
   /**
    * Leaves a healthy, empty cluster for the next test: `afterEach(() => cluster.cleanup())`. Ends all faults,
    * starts and resumes all nodes, deletes all keys, and waits until the replicas are equal. After that, it
-   * rejects with `not-as-expected` if a rule of `loseResponse` has never matched. Locks that clients still
-   * hold, the members and the time stay as they are. If one of your own servers or applications has crashed,
-   * it emits a `DsysWarning` with the code `crash`; with `failOnCrash`, it also rejects at the end.
+   * rejects with `not-as-expected` if a rule of `loseResponse` has never matched, a fault has missed its
+   * target, or one of your own servers or applications had crashed. Locks that clients still hold, the
+   * members and the time stay as they are.
    */
-  cleanup(options?: { readonly timeoutMs?: number; readonly failOnCrash?: boolean }): Promise<void>;
+  cleanup(options?: { readonly timeoutMs?: number }): Promise<void>;
   /**
    * Checks what all clients of this cluster have done since its start or the last reset. Rejects with
    * `not-as-expected` if that is not linearizable (`details.verdict` is `invalid`), or if it proves too
@@ -193,7 +193,7 @@ export interface TestCluster extends AsyncDisposable {
    * `artifacts` or DSYS_ARTIFACTS, it does nothing and returns null.
    */
   saveArtifacts(name?: string): Promise<string | null>;
-  /** Ends all nodes and deletes their files. */
+  /** Ends all nodes and deletes their files. It then rejects for the same reasons as `cleanup`. */
   stop(): Promise<void>;
 }
 

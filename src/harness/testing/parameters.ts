@@ -89,7 +89,6 @@ export const checks = {
   messageKind: oneOf(messageKinds),
   diskFault: oneOf(['slow', 'full']),
   corruption: oneOf(corruptions),
-  cleanupOptions: optionsOf({ timeoutMs: milliseconds, failOnCrash: aBoolean }),
   waitOptions: optionsOf({ timeoutMs: milliseconds }),
   clientOptions: optionsOf<ClientFaultOptions>({
     delayMs: milliseconds,

@@ -5,7 +5,6 @@ import { type Cluster, kindOf, readCluster } from '../../cluster/cluster.ts';
 import { deleteAllKeys } from '../../cluster/data/delete-keys.ts';
 import { advanceTime } from '../../cluster/faults/advance.ts';
 import { clientFaults, lossRule } from '../../cluster/faults/client-faults.ts';
-import { faultWarnings } from '../../cluster/faults/fault-warnings.ts';
 import { endFaults, faultReport, lostBy, startFaults } from '../../cluster/faults/faults.ts';
 import {
   linksOf,
@@ -21,7 +20,6 @@ import { replaceNode } from '../../cluster/membership/replace.ts';
 import type { Reaper } from '../../cluster/processes/child-process.ts';
 import { gatewaysOf, runningGateway } from '../../cluster/processes/gateways.ts';
 import { actOnNodes, type NodeAction } from '../../cluster/processes/node-actions.ts';
-import { crashedNodes } from '../../cluster/status/probe.ts';
 import { recoverySteps } from '../../cluster/status/recovery.ts';
 import { noProgress, waitUntil } from '../../cluster/wait-until.ts';
 import type { NodeId } from '../../core/model/ids.ts';
@@ -45,7 +43,6 @@ import { type WaitGoal, waitForGoal } from '../inspection/goals.ts';
 import { readStatus } from '../inspection/status.ts';
 import { pastEventsOf } from '../inspection/timelines.ts';
 import { managerOf } from '../node-managers.ts';
-import { describeCrash } from '../runs/workloads/workload-system.ts';
 import { clientAddress, clusterUrl, endpointOf } from '../servers/endpoints.ts';
 import { waitForBackends } from '../servers/start-services.ts';
 import type {
@@ -63,6 +60,7 @@ import type {
   TestCluster,
 } from './api.ts';
 import { checks, parseDelay, parseOffset, parseShare } from './parameters.ts';
+import { Surprises } from './surprises.ts';
 import { TestHistory } from './test-history.ts';
 
 const actionMsMax = 60_000;
@@ -81,23 +79,13 @@ function ignoreIfNotApplicable(cause: unknown): readonly string[] {
   throw cause;
 }
 
-function expectMatched(unmatched: readonly string[]): void {
-  if (unmatched.length === 0) return;
-  throw new DsysError({
-    code: 'not-as-expected',
-    message: `no operation has matched ${unmatched.join('; ')}`,
-    hint: 'check the key, the operation or the text of loseResponse, and await it before the operation',
-  });
-}
-
 export class LiveTestCluster implements TestCluster {
   readonly home: string;
   readonly #name: string;
   readonly #reaper: Reaper;
   readonly #artifacts: string | null;
   readonly #connections = new Set<Db>();
-  readonly #rules: (LostResponses & { readonly summary: string })[] = [];
-  readonly #warned = new Set<string>();
+  readonly #surprises = new Surprises();
   /** The recorded history. Null for a user's servers, whose clients dsys does not see. */
   readonly #history: TestHistory | null;
 
@@ -159,7 +147,7 @@ export class LiveTestCluster implements TestCluster {
   async pause(target: string): Promise<readonly string[]> {
     checks.target(target, 'target', 'pause');
     const nodes = await this.#act('pause', target);
-    this.#warn('started');
+    this.#surprises.noteFaults(this.#cluster, 'started');
     return nodes;
   }
 
@@ -291,7 +279,7 @@ export class LiveTestCluster implements TestCluster {
         return lostBy(cluster, rule);
       },
     };
-    this.#rules.push(lost);
+    this.#surprises.rules.push(lost);
     return lost;
   }
 
@@ -309,34 +297,12 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async heal(): Promise<void> {
-    this.#warn('ending');
+    this.#surprises.noteFaults(this.#cluster, 'ending');
     await endFaults(this.#cluster, null);
   }
 
   async warnings(): Promise<readonly FaultWarning[]> {
-    return faultWarnings(this.#cluster);
-  }
-
-  /**
-   * Emits each warning once. Right after a fault has started, it is too early to warn that it has seen no
-   * traffic.
-   */
-  #warn(faults: 'started' | 'ending'): void {
-    for (const { kind, message, hint } of faultWarnings(this.#cluster)) {
-      if (this.#warned.has(message) || (faults === 'started' && kind === 'no-traffic')) continue;
-      this.#warned.add(message);
-      process.emitWarning(message, { type: 'DsysWarning', code: kind, detail: hint });
-    }
-  }
-
-  /** Warns of crashes and returns them. They are not errors, because a test may cause one on purpose. */
-  #reportCrashes(): readonly string[] {
-    const cluster = this.#cluster;
-    const crashes = (cluster.file.servers ? crashedNodes(cluster) : []).flatMap(
-      ({ name, crash }) => (crash ? `${name} crashed: ${describeCrash(crash)}` : []),
-    );
-    for (const crash of crashes) process.emitWarning(crash, { type: 'DsysWarning', code: 'crash' });
-    return crashes;
+    return this.#surprises.readWarnings(this.#cluster);
   }
 
   async join(options: Parameters<TestCluster['join']>[0] = {}): Promise<string> {
@@ -407,10 +373,9 @@ export class LiveTestCluster implements TestCluster {
     }
   }
 
-  async cleanup(options: { timeoutMs?: number; failOnCrash?: boolean } = {}): Promise<void> {
-    checks.cleanupOptions(options, 'options', 'cleanup');
-    const unmatched = this.#takeUnmatchedRules();
-    const crashes = this.#reportCrashes();
+  async cleanup(options: { timeoutMs?: number } = {}): Promise<void> {
+    checks.waitOptions(options, 'options', 'cleanup');
+    this.#surprises.noteEnd(this.#cluster);
     const timeoutMs = options.timeoutMs ?? waitMsDefault;
     await this.heal();
     const all = ['all', ...gatewaysOf(this.#cluster.paths)].join();
@@ -419,13 +384,7 @@ export class LiveTestCluster implements TestCluster {
     await this.waitFor('all-up', { timeoutMs });
     if (this.#history === null) await waitForBackends(this.#cluster, { timeoutMs });
     else await this.#deleteEverywhere(timeoutMs);
-    if (options.failOnCrash && crashes.length > 0)
-      throw new DsysError({
-        code: 'not-as-expected',
-        message: crashes.join('\n'),
-        hint: 'if the test expects this crash, call start() before cleanup()',
-      });
-    expectMatched(unmatched);
+    this.#surprises.expectNone();
   }
 
   /**
@@ -471,25 +430,13 @@ export class LiveTestCluster implements TestCluster {
 
   async stop(): Promise<void> {
     await Promise.all([...this.#connections].map((db) => db.close()));
-    const unmatched = this.#takeUnmatchedRules();
     try {
-      if (existsSync(clusterPaths(this.#name, this.home).clusterFile)) {
-        this.#reportCrashes();
-        this.#warn('ending');
-      }
+      const exists = existsSync(clusterPaths(this.#name, this.home).clusterFile);
+      this.#surprises.noteEnd(exists ? this.#cluster : null);
     } finally {
       await this.#reaper.end();
     }
-    expectMatched(unmatched);
-  }
-
-  /**
-   * Returns the descriptions of the loss rules that never matched, and forgets all rules so each is
-   * reported once.
-   */
-  #takeUnmatchedRules(): readonly string[] {
-    const unmatched = this.#rules.splice(0).filter(({ count }) => count === 0);
-    return unmatched.map(({ summary }) => summary);
+    this.#surprises.expectNone();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -550,6 +497,6 @@ export class LiveTestCluster implements TestCluster {
 
   async #inject(effects: readonly LiveEffect[]): Promise<void> {
     await startFaults(this.#cluster, effects, null);
-    this.#warn('started');
+    this.#surprises.noteFaults(this.#cluster, 'started');
   }
 }

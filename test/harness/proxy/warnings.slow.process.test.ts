@@ -14,7 +14,8 @@ async function open(nodes: number) {
   const cluster = await startCluster({ nodes, command: server, timeoutMs: 200_000 });
   const lab = await Lab.open();
   onTestFinished(async () => {
-    await cluster.stop();
+    // These faults miss on purpose.
+    await cluster.stop().catch(({ code }) => expect(code).toBe('not-as-expected'));
     await lab.close();
     emitWarning.mockRestore();
   });
@@ -121,6 +122,19 @@ test('a fault for clients says so if only nodes have connected', async () => {
   ]);
   await ask(database);
   await eventually(async () => (await cluster.warnings()).length === 0);
+});
+
+test('a fault that has missed fails the test, unless the test has read its warning', async () => {
+  const { cluster } = await open(2);
+  const cleanup = () => cluster.cleanup({ timeoutMs: 200_000 });
+  await cluster.split('node1');
+  await cluster.heal();
+  await expect(cleanup()).rejects.toMatchObject({ hint: expect.stringContaining('warnings()') });
+  await cluster.split('node1');
+  expect(await cluster.warnings()).toMatchObject([{ kind: 'no-traffic' }]);
+  await cleanup();
+  await cluster.split('node1');
+  await expect(cluster.stop()).rejects.toMatchObject({ code: 'not-as-expected' });
 });
 
 test('a caller that cannot be identified is reported', async () => {

@@ -13,7 +13,7 @@ import {
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { readCluster } from '../../../src/cluster/cluster.ts';
 import { clusterPaths } from '../../../src/foundation/home/home.ts';
 import type { LoadedAdapter } from '../../../src/harness/servers/adapters/adapter-thread.ts';
@@ -335,25 +335,26 @@ test('a node that does not start leaves the others up, and cleanup() reports its
     { pid: expect.any(Number) },
   ]);
   rmSync(mark);
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
-  onTestFinished(() => warn.mockRestore());
-  await cluster.cleanup({ timeoutMs: 200_000 });
-  expect(warn).toHaveBeenCalledWith(
-    expect.stringMatching(/^db1 crashed: .*bad header/),
-    expect.anything(),
+  await expect(cluster.cleanup({ timeoutMs: 200_000 })).rejects.toThrow(
+    /^db1 crashed: .*bad header/,
   );
 });
 
-test('cleanup() with failOnCrash starts a crashed node, and then rejects once', async () => {
+test('cleanup() starts a crashed node and then rejects once, and stop() rejects too', async () => {
   await using cluster = await startCluster({ command: server, nodes: 1, timeoutMs: 200_000 });
   const node = async () => (await cluster.status()).nodes[0];
-  const cleanup = () => cluster.cleanup({ failOnCrash: true, timeoutMs: 200_000 });
-  process.kill((await node())?.pid ?? Number.NaN, 'SIGKILL');
-  await eventually(async () => (await node())?.state === 'crashed');
+  const cleanup = () => cluster.cleanup({ timeoutMs: 200_000 });
+  const crash = async () => {
+    process.kill((await node())?.pid ?? Number.NaN, 'SIGKILL');
+    await eventually(async () => (await node())?.state === 'crashed');
+  };
+  await crash();
   await expect(cleanup()).rejects.toThrow(/^node1 crashed/);
   expect(await node()).toMatchObject({ state: 'up' });
   await cluster.kill('node1');
   await cleanup();
+  await crash();
+  await expect(cluster.stop()).rejects.toThrow(/^node1 crashed/);
 });
 
 test.each([
