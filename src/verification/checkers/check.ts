@@ -245,7 +245,9 @@ function checkNodes(whole: CheckCase): CheckerResult {
   const finals = checkFinalReads(workload, operations, reads);
   if (result.verdict !== 'invalid') {
     if (finals.length > 0) return resultOf(result, finals);
-    return workload === 'bank' ? { ...describeUncertainTransfers(operations), ...result } : result;
+    return workload === 'bank'
+      ? { ...describeUncertainTransfers(reads, operations), ...result }
+      : result;
   }
   const hasConverged = finals.length === 0 && reads.length > 0;
   if (workload === 'counter' && hasConverged && isOnlyStale(operations))

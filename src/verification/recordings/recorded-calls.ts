@@ -47,8 +47,6 @@ export function mayHaveWritten({ outcome, accesses }: RecordedCall): boolean {
   return (outcome === 'ok' || outcome === 'unknown') && accesses.some(isChange);
 }
 
-const unreadKeysMax = 1000;
-
 /**
  * Returns the keys whose last write no read has followed, so that its loss would go unnoticed. A read at
  * level `one` does not count, because it may be stale. `calls` must be in call order.
@@ -63,7 +61,7 @@ export function unreadKeys(calls: readonly RecordedCall[]): readonly string[] {
       if (isChange(access) && mayHaveWritten(each))
         writtenAt.set(access.key, Math.max(last, each.return ?? each.call));
     }
-  return [...writtenAt.keys()].slice(-unreadKeysMax);
+  return [...writtenAt.keys()];
 }
 
 /**

@@ -195,11 +195,25 @@ describe('cluster.check()', () => {
     });
   });
 
+  test('reads back the oldest of many keys too', async () => {
+    await using cluster = await startCluster({ nodes: 1, timeoutMs: 200_000 });
+    const db = await cluster.connect();
+    await db.put('oldest', '100', patient);
+    // A node that lies changes only letters and digits, so it returns these values as they are.
+    await Promise.all(Array.from({ length: 1100 }, (_, at) => db.put(`k${at}`, '-', patient)));
+    await lab.jsonIn(cluster.home, ['corrupt', 'node1']);
+    await expect(cluster.check({ simulateMs: 0 })).rejects.toMatchObject({
+      message: expect.stringContaining('oldest'),
+      details: { verdict: 'invalid' },
+    });
+  });
+
   test('has no verdict if a fault has met nothing', async () => {
     await using cluster = await startCluster({ nodes: 1, timeoutMs: 200_000 });
     await (await cluster.connect()).incr('n', 1, patient);
     await lab.jsonIn(cluster.home, ['isolate', 'node1']);
     await expect(cluster.check()).rejects.toThrow(/no verdict: these faults never took effect/);
+    await expect(cluster.stop()).rejects.toThrow(/no link/);
   });
 
   test('checks TTLs, increments without a response, and transactions', async () => {

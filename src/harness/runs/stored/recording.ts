@@ -96,14 +96,21 @@ export async function readBackWrites(
   return describeFailedReadBack(calls, await readKeys(cluster, await readKeys(cluster, keys)));
 }
 
-/** Returns the keys that could not be read. */
+const readsAtOnce = 256;
+
+/** Returns the keys that are left. It stops after a failure, because each may take a whole timeout. */
 async function readKeys(cluster: Cluster, keys: readonly string[]): Promise<readonly string[]> {
   if (keys.length === 0) return [];
   const read = async (db: Db) => {
-    const reads = await Promise.allSettled(
-      keys.map((key) => db.get(key, { consistency: 'quorum' })),
-    );
-    return keys.filter((_, at) => reads[at]?.status === 'rejected');
+    for (let from = 0; from < keys.length; from += readsAtOnce) {
+      const some = keys.slice(from, from + readsAtOnce);
+      const reads = await Promise.allSettled(
+        some.map((key) => db.get(key, { consistency: 'quorum' })),
+      );
+      const failed = some.filter((_, at) => reads[at]?.status === 'rejected');
+      if (failed.length > 0) return [...failed, ...keys.slice(from + readsAtOnce)];
+    }
+    return [];
   };
   return withConnection(cluster, read).catch((cause) => {
     if (!(cause instanceof DsysError)) throw cause;

@@ -88,11 +88,19 @@ export function findWrongBalances(
  * total is still checked exactly, and so is every transfer that the uncertain ones cannot imitate.
  */
 export function describeUncertainTransfers(
+  [read]: readonly Operation[],
   operations: readonly Operation[],
 ): Pick<CheckerResult, 'why' | 'warnings'> {
-  const { accounts, open } = bankAfter(operations);
+  const bank = bankAfter(operations);
+  const { accounts, open } = bank;
   if (accounts.size === 0)
     return { why: 'no read precedes the transfers, so a lost one would not have been noticed' };
+  if (read !== undefined && searchTransfers(bank, read) === 'undecided')
+    return {
+      why:
+        `${count(open.length, 'transfer')} with an uncertain effect are too many to explain the final ` +
+        'balances; use a shorter run, or the workload set',
+    };
   const unknown = open.filter(({ operation }) => operation.outcome === 'unknown').length;
   const unfunded = open.length - unknown;
   const warnings = [
@@ -121,15 +129,19 @@ function describeWrongBalance({ accounts }: Bank, read: Operation): string | nul
 }
 
 /** Each balance can be within its bounds although no choice of open transfers gives all of them at once. */
-function describeWrongGroup({ accounts, open }: Bank, read: Operation): string | null {
+function describeWrongGroup(bank: Bank, read: Operation): string | null {
+  const group = searchTransfers(bank, read);
+  if (group === undefined || group === 'undecided') return null;
+  const transfers = count(group.length, 'transfer');
+  return `has balances that no combination of ${transfers} with an uncertain effect can explain`;
+}
+
+function searchTransfers({ accounts, open }: Bank, read: Operation) {
   const differences = new Map(
     [...accounts].map(([name, { certain }]) => [name, balanceIn(read, name) - certain]),
   );
   const moves = open.map(({ from, to, amount }) => ({ from: from.name, to: to.name, amount }));
-  const group = findUnexplainedGroup(moves, differences);
-  if (group === undefined) return null;
-  const transfers = count(group.length, 'transfer');
-  return `has balances that no combination of ${transfers} with an uncertain effect can explain`;
+  return findUnexplainedGroup(moves, differences);
 }
 
 /** The bank has no accounts unless a read of the balances has ended before the first transfer. */

@@ -13,17 +13,21 @@ const statesMax = 200_000;
 
 /**
  * Each transfer may or may not have taken effect. Returns a connected group of them in which no choice gives
- * the differences of its accounts. A search that reaches the limit finds nothing, so each group has its own.
+ * the differences of its accounts, or `undecided` if the search of a group has reached the limit.
  */
 export function findUnexplainedGroup(
   moves: readonly Move[],
   differences: ReadonlyMap<string, number>,
-): readonly Move[] | undefined {
-  return splitIntoGroups(moves).find((group) => {
+): readonly Move[] | 'undecided' | undefined {
+  let isUndecided = false;
+  for (const group of splitIntoGroups(moves)) {
     const accounts = [...new Set(group.flatMap(({ from, to }) => [from, to]))];
     const wanted = accounts.map((name) => differences.get(name) ?? 0);
-    return !mayHaveSubset(listSteps(sortByAccount(group), accounts), wanted);
-  });
+    const exists = hasSubset(listSteps(sortByAccount(group), accounts), wanted);
+    if (exists === false) return group;
+    isUndecided ||= exists === null;
+  }
+  return isUndecided ? 'undecided' : undefined;
 }
 
 function splitIntoGroups(moves: readonly Move[]): readonly (readonly Move[])[] {
@@ -73,8 +77,8 @@ function listSteps(moves: readonly Move[], accounts: readonly string[]): readonl
     .toReversed();
 }
 
-/** Also returns true at the limit, because only a complete search proves that there is no subset. */
-function mayHaveSubset(steps: readonly Step[], wanted: readonly number[]): boolean {
+/** null: the search has reached its limit. */
+function hasSubset(steps: readonly Step[], wanted: readonly number[]): boolean | null {
   const seen = new Set<string>();
   const stack = [{ at: 0, left: wanted }];
   for (let state = stack.pop(); state !== undefined; state = stack.pop()) {
@@ -83,7 +87,7 @@ function mayHaveSubset(steps: readonly Step[], wanted: readonly number[]): boole
     if (step === undefined || left.every((amount) => amount === 0)) return true;
     const key = `${at} ${left}`;
     if (seen.has(key)) continue;
-    if (seen.add(key).size > statesMax) return true;
+    if (seen.add(key).size > statesMax) return null;
     const taken = [...left];
     for (const { account, by } of step) taken[account] = Number(left[account]) - by;
     const fits = (rest: readonly number[]) =>

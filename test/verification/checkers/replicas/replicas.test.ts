@@ -175,6 +175,16 @@ describe('a bank', () => {
     });
   });
 
+  test('has no verdict if the search for that choice reaches its limit', () => {
+    // Even amounts cannot explain an odd difference, but there are too many sums to try.
+    const unknown = Array.from({ length: 300 }, (_, at) => transfer(2 * (at + 1), 'unknown'));
+    const end = final('a', { x: 54_999, y: 45_001 });
+    expect(check([read('a', { x: 100_000, y: 0 }), ...unknown, end])).toMatchObject({
+      verdict: 'unknown',
+      why: expect.stringContaining('300 transfers with an uncertain effect are too many'),
+    });
+  });
+
   test('has no verdict if no read precedes its transfers', () => {
     const late = { ...read('a', having(95)), return: 2 };
     expect(check([late, { ...transfer(5), call: 1 }, final('a', having(95))])).toMatchObject({

@@ -52,7 +52,7 @@ test('accuses no group at the limit of the search, and still searches the others
   }));
   const one = { from: 'c', to: 'd', amount: 2 };
   const odd = { from: 'a', to: 'b', amount: 45_001 };
-  expect(findUnexplainedGroup(many, differencesAfter([odd]))).toBeUndefined();
+  expect(findUnexplainedGroup(many, differencesAfter([odd]))).toBe('undecided');
   expect(
     findUnexplainedGroup([...many, one], differencesAfter([odd, { ...one, amount: 1 }])),
   ).toEqual([one]);
