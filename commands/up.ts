@@ -179,7 +179,9 @@ async function runUp(request: UpRequest): Promise<CommandResult> {
     if (result === null) return await presentRunning(cluster, request, httpLines(http));
     const { selectCluster } = await import('../src/ui/cli/cluster/selection.ts');
     const shown = presentResult(result, faultNotice(cluster), await selectCluster(name), http);
-    return options.foreground ? await stay(cluster, shown, request) : shown;
+    if (options.foreground) return await stay(cluster, shown, request);
+    const isImpaired = result.report !== null && !result.isReady;
+    return isImpaired ? { ...shown, exitCode: await exitCodeDuringFaults(cluster) } : shown;
   } finally {
     phases.stop();
   }
@@ -235,7 +237,16 @@ async function presentRunning(
     ...connect,
   ];
   const json = { ...shown.json, faults, created: false, ready, started: [], elapsedMs: 0 };
-  return { ...shown, json, text };
+  const isImpaired = options.wait === 'ready' && !ready;
+  const exitCode = isImpaired ? await exitCodeDuringFaults(cluster) : exitCodes.done;
+  return { ...shown, json, text, exitCode };
+}
+
+/** `dsys up && npm test` may go on if a fault only degrades the cluster, but not if it does not work. */
+async function exitCodeDuringFaults(cluster: Cluster): Promise<number> {
+  const { readStatus } = await import('../src/harness/inspection/status.ts');
+  const works = !cluster.file.servers && (await readStatus(cluster)).health !== 'unavailable';
+  return works ? exitCodes.done : exitCodes.unavailable;
 }
 
 function presentPlan(plan: UpPlan): CommandResult {

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../src/database/client/connect.ts';
-import { Lab } from './lab.ts';
+import { eventually, Lab } from './lab.ts';
 
 let lab: Lab;
 
@@ -15,7 +15,9 @@ const succeed = (line: string) => lab.succeed(line.split(' '));
 async function expectUpDespite(fault: string): Promise<void> {
   await succeed(fault);
   expect((await succeed('down')).stdout).toMatch(/f1 .*: .*\n(.*\n)*.*dsys heal/);
-  const { stdout, stderr } = await succeed('up');
+  const { code, stdout, stderr } = await run('up');
+  // Whether a fault leaves the data available can depend on who is elected.
+  expect([0, 3]).toContain(code);
   expect(stdout).toMatch(/f1 .*: .*\n(.*\n)*.*dsys heal/);
   expect(stdout + stderr).not.toContain('ready');
   await succeed('heal');
@@ -40,6 +42,21 @@ describe('a Raft cluster', () => {
     'disk slow all 3s',
     'disk full node1',
   ])('starts again during %s', expectUpDespite);
+
+  it('fails up if a fault leaves no data available, but not if it only degrades the cluster', async () => {
+    await succeed('flaky all 100%');
+    await succeed('down');
+    expect(await run('up')).toMatchObject({
+      code: 3,
+      stdout: expect.stringContaining('dsys heal'),
+    });
+    expect(await run('up')).toMatchObject({ code: 3 });
+    await succeed('up --wait listening');
+    await succeed('heal');
+    await succeed('split node1');
+    await eventually(async () => (await run('up')).code === 0);
+    await succeed('heal');
+  });
 
   it('is ready during a harmless fault, which down and up list', async () => {
     await succeed('skew node1 1m');
@@ -127,6 +144,7 @@ it('servers start again during a split that keeps them from getting ready', asyn
   await once(lab.start(['run', ...flags, '--', process.execPath, file]).stdout, 'data');
   await succeed('split node1 --name servers');
   await succeed('down --name servers');
-  const { json } = await lab.json(['up', '--name', 'servers']);
+  const { code, json } = await lab.json(['up', '--name', 'servers']);
+  expect(code).toBe(3);
   expect(json.value).toMatchObject({ ready: false, faults: [{ id: 'f1' }] });
 });

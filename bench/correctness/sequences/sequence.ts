@@ -107,8 +107,9 @@ export class Sequence {
     const [command] = ran.words;
     const isDone = ran.exitCode === exitCodes.done;
     const mustStart = this.destroyed.length === 0;
+    const isImpaired = ran.exitCode === exitCodes.unavailable && ran.stdout.includes('dsys heal');
     // `up` neither resumes paused nodes nor waits for them.
-    if (mustStart && command === 'up' && paused.length === 0 && !isDone)
+    if (mustStart && command === 'up' && paused.length === 0 && !isDone && !isImpaired)
       throw new Violation('dsys up failed');
     if (
       mustStart &&
@@ -116,7 +117,8 @@ export class Sequence {
       /did not (start|answer)/.test(ran.output)
     )
       throw new Violation(`dsys ${line} failed`);
-    if (isDone && (command === 'up' || line === 'down')) this.#expectFaultsNamed(ran);
+    if (command === 'up' ? isDone || isImpaired : isDone && line === 'down')
+      this.#expectFaultsNamed(ran);
     if (command === 'get' && !this.#mayReadWrongValues) this.#checkRead(ran);
     return ran;
   }
