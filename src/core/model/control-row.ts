@@ -43,7 +43,7 @@ export function vacancies(row: ControlRow): readonly NodeId[] {
   return [...placed];
 }
 
-/** See Leaver. */
+/** `leaving`: the node hands its replicas over. `lost`: the others replace them without its help. */
 export type DepartureKind = 'leaving' | 'lost';
 
 export interface Departure {
@@ -66,7 +66,7 @@ export interface Settings {
   readonly resolver: 'lww';
   /** A member that is dead for longer is considered lost, if enough others are alive. */
   readonly deadNodeTimeoutMs: number;
-  /** Default: together (replicas/leadership.ts). */
+  /** Default: together. */
   readonly leaders?: Leaders;
 }
 

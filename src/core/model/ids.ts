@@ -28,8 +28,8 @@ export type Incarnation = Brand<number, 'Incarnation'>;
  */
 export type MemberIncarnation = Brand<number, 'MemberIncarnation'>;
 /**
- * The writer in a dot: see `originOf`, or `log` for writes that were ordered by the log. Older
- * versions used `node1#3` and `node4@0b7a2c91#1`.
+ * Who has made a write: the replica that accepted it at `one`, or `log` if the log has ordered it. Stored
+ * data also has the forms `node1#3` and `node4@0b7a2c91#1`.
  */
 export type Origin = Brand<string, 'Origin'>;
 
@@ -104,7 +104,7 @@ export interface Dot {
 
 /**
  * The version of a stored value: its position in the log, what the writer had seen, and a time. `index` is
- * 0 if the key does not exist, or if the write is not in the log yet.
+ * 0 if the key does not exist. For a write that is not in the log yet, a client sees -1, and a node 0.
  */
 export interface Version {
   readonly index: LogIndex;

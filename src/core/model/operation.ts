@@ -435,7 +435,7 @@ export type Result =
   | { readonly kind: 'administered'; readonly index: LogIndex }
   | { readonly kind: 'refused'; readonly refusal: Refusal };
 
-/** Events from the requested time up to `until`, exclusive, in the format of timeline/event.ts. */
+/** Events from the requested time up to `until`, exclusive. */
 export interface Records {
   readonly until: number;
   readonly text: string;

@@ -41,7 +41,7 @@ export interface PeerStatus {
   readonly connected: boolean;
   readonly silentMs: number;
   readonly belief: BeliefState;
-  /** See membership/phi.ts; 0 before the first heartbeat. */
+  /** The suspicion, which grows during silence; 0 before the first heartbeat. */
   readonly phi: number;
 }
 
@@ -70,7 +70,7 @@ export interface NodeStatus {
   readonly leads: number;
   readonly pendingOneWrites: number;
   readonly conflicts: number;
-  /** See membership/contract.ts: 0 is healthy, 8 the worst. */
+  /** How well the node keeps up with its own pings: 0 is healthy, 8 the worst. */
   readonly localHealth: number;
   /** The open transactions in the partitions that this node leads. */
   readonly transactions: readonly OpenTransaction[];

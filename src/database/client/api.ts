@@ -28,11 +28,11 @@ export interface NodeAddress {
 export interface ConnectOptions {
   /** `dsys://NAME` for a cluster in DSYS_HOME, or `etcd://HOST:PORT` (docs/guide/etcd.md). */
   readonly url?: string;
-  /** Name of a cluster in DSYS_HOME. Default: DSYS_CLUSTER, the last used one, or the only one. */
+  /** Name of a cluster in DSYS_HOME. Default: as for commands, from DSYS_CLUSTER, dsys.yaml or `dsys use`. */
   readonly cluster?: string;
   /** Default: the environment variable DSYS_HOME, or `~/.dsys`. */
   readonly home?: string;
-  /** Nodes on other hosts. Requires `keys` and `clusterId`; nothing is read from DSYS_HOME. */
+  /** The nodes' addresses, instead of a name. Requires `keys` and `clusterId`; nothing is read from DSYS_HOME. */
   readonly addresses?: readonly NodeAddress[];
   readonly keys?: KeyPair;
   readonly clusterId?: string;
@@ -455,7 +455,7 @@ export interface Db extends AsyncDisposable {
    * one reachable replica, and the default timeout is 10 seconds.
    */
   scan(options?: ScanOptions): Entries;
-  /** The number of entries that a scan of the range would yield. */
+  /** The number of keys in the range. On etcd, it includes expired ones until etcd removes them. */
   count(options?: Omit<ScanOptions, 'reverse' | 'limit'>): Promise<number>;
   /**
    * Deletes the keys of a range, and returns their number. It is not atomic, and needs a prefix or a bound.

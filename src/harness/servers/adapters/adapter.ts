@@ -28,7 +28,7 @@ export interface AdapterNode {
 }
 
 export interface ClientAdapter<Client> {
-  /** The services to whose nodes it can connect. Default: all that have a port. */
+  /** The services to whose nodes it can connect. Default: all that have a port, except applications. */
   readonly services?: readonly string[];
   /** The services at whose nodes a workload places its clients. Default: all of `services`. */
   readonly clients?: readonly string[];
