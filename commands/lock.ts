@@ -27,7 +27,8 @@ export default class Lock extends DsysCommand<typeof Lock> {
   static override flags = {
     ...clusterFlag,
     ttl: timeFlag({
-      description: 'free the lock if this process stops answering for this long (default 10s)',
+      description:
+        'end the lock if this process is silent for this long; the next holder waits 5s more (default 10s)',
     }),
     timeout: timeFlag({ description: 'how long to wait for the lock (default: no limit)' }),
   };

@@ -262,7 +262,7 @@ export interface Lease extends AsyncDisposable {
 }
 
 export interface LockOptions extends Pick<ReadOptions, 'signal'> {
-  /** How long the lock survives if this client stops renewing it. Default 10,000. */
+  /** How long the lock survives without a renewal. Default 10,000. The next holder waits 5 s more. */
   readonly ttlMs?: number;
   /** How long to wait for the lock; 0: not at all. Default: without limit. */
   readonly waitMs?: number;
