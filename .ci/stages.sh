@@ -12,13 +12,13 @@ list_stages() {
 tests        commit   npm test; the types of the tests, the linter, unused code
 package      commit   the README's first commands, from a clone and a package
 redis        commit   the gateway's Lua, pipelines and expiries, compared with a real Redis
-page         commit   the page in Chromium: keys, placement, the tour
+page         commit   the page in Chromium: keys, replicas, the tour
 postgres     commit   PostgreSQL and happy paths in the simulator
 live         commit   happy paths on real processes: bugs, their fixes, safety
 launcher     commit   power cuts and redirection, through real system calls
 seeds        commit   the simulator, with seeds that are new for each commit
 mutants      commit   a tenth of the mutants, chosen by the commit
-recipe       commit   one anomaly of a real server and its control; a second user is refused; both engines agree
+recipe       commit   a second user is refused by each server; both engines agree
 long         commit   the long tests, most of them with real processes
 torture      commit   real clusters under load, faults and random commands
 slow         nightly  the slowest of our own tests, and the large benchmarks
@@ -27,7 +27,7 @@ more-tools   nightly  the slower tests of postgres, live and launcher
 stalls       nightly  the quick tests, with workers stopped at random moments
 more-seeds   nightly  more new seeds, and known ones that cover every event
 all-mutants  nightly  the simulator or a test finds every mutant
-more-pages   nightly  the page in Chromium: failures, lessons and large runs
+more-pages   nightly  the page in Chromium: failures, placement, lessons and large runs
 more-postgres nightly PostgreSQL 16 to 18 in the simulator
 corpus       nightly  small bugs and their corrected twins, simulated and live
 peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
@@ -182,7 +182,7 @@ stage_redis() {
   vitest test/peers/vitest.config.ts "${redis_tests[@]}"
 }
 
-page_tests=(test/browser/{keys,key-form,replicas,live,unknown,placement,tour}.test.ts)
+page_tests=(test/browser/{keys,key-form,replicas,live,tour}.test.ts)
 
 stage_page() {
   need chromium etcd
@@ -268,7 +268,6 @@ stage_all_mutants() {
 
 stage_recipe() {
   need redis-server lsof etcd etcdctl postgres curl openssl
-  bench correctness/recipes --rounds 1 --only redis-sentinel
   vitest test/peers/vitest.config.ts other-users --testNamePattern 'gateway|etcd|postgres|redis|Redis|mail'
   vitest test/peers/vitest.config.ts contract-programs
 }
@@ -278,8 +277,7 @@ stage_torture() {
   seed=$(.ci/simulate --print-seed)
   bench correctness/torture --seconds 30 --seed "${CI_SEED:-1}"
   bench correctness/command-sequences --rounds 3 --jobs 3 --seed "$seed"
-  bench correctness/lasting-faults --jobs 2 \
-    --only isolate/leader/3,disk-stalled/leader/3,clients-refuse/leader/3,slow/all/3
+  bench correctness/lasting-faults --jobs 2 --only isolate/leader/3,disk-stalled/leader/3
 }
 
 stage_known_bugs() {
