@@ -162,6 +162,7 @@ describe('a pass', () => {
     expect(excused).toMatchObject([{ program: 'job', count: excusedCrashes, faults: ['reset'] }]);
     expect(said).toContain(`dsys replay ${excused[0]?.replay}`);
     expect(said).toContain('/verdicts.long.sim.test.ts:');
+    expect(said).not.toContain('\\x20');
     const expectedErrors = runInNewContext(String(/expectedErrors: (.*)/.exec(said)?.[1]));
     expect(await simulate({ ...options, expectedErrors })).toMatchObject({ traceHash });
   });

@@ -104,6 +104,7 @@ export function formatPattern({ message, code }: ErrorText, varies = false): str
     .split(/\p{Cc}/u);
   if (line === '') return code === null ? String(/^\s*$/) : inspect(code);
   if (!varies) return inspect(line);
-  const parts = line.split(value).map((part) => RegExp.escape(part));
+  // People copy this pattern, and RegExp.escape would write every space as \x20.
+  const parts = line.split(value).map((part) => part.replaceAll(/[$(-+.?[-^{-}]/g, '\\$&'));
   return String(new RegExp(parts.join('\\S+')));
 }
