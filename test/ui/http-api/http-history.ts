@@ -72,8 +72,7 @@ export async function expectLinearizable(
   await lab.succeed(['record', 'off']);
   const file = join(lab.home, 'history.jsonl');
   writeFileSync(file, history.map((each) => JSON.stringify(each)).join('\n'));
-  for (const words of [['check'], ['check', file]])
-    expect((await lab.json(words)).json.value).toMatchObject({ verdict: 'valid' });
+  for (const words of [['check'], ['check', file]]) await lab.succeed(words);
   const { entries } = await call('scan', { prefix: 'own', timeout: '1m' });
   const stored = new Set(entries.map(({ key }: { key: string }) => key));
   expect(

@@ -97,6 +97,8 @@ export async function readBackWrites(
 }
 
 const readsAtOnce = 256;
+/** A test often ends right after its last fault, while the cluster still elects a leader. */
+const readBackMs = 5000;
 
 /** Returns the keys that are left. It stops after a failure, because each may take a whole timeout. */
 async function readKeys(cluster: Cluster, keys: readonly string[]): Promise<readonly string[]> {
@@ -105,7 +107,7 @@ async function readKeys(cluster: Cluster, keys: readonly string[]): Promise<read
     for (let from = 0; from < keys.length; from += readsAtOnce) {
       const some = keys.slice(from, from + readsAtOnce);
       const reads = await Promise.allSettled(
-        some.map((key) => db.get(key, { consistency: 'quorum' })),
+        some.map((key) => db.get(key, { consistency: 'quorum', timeoutMs: readBackMs })),
       );
       const failed = some.filter((_, at) => reads[at]?.status === 'rejected');
       if (failed.length > 0) return [...failed, ...keys.slice(from + readsAtOnce)];
