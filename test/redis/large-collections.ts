@@ -30,7 +30,9 @@ export async function fill(redis: Redis, elements: readonly string[]): Promise<v
   await redis.sadd('set', ...elements);
   await redis.zadd('sorted', ...pairs);
   const append = "for _, n in ipairs(ARGV) do redis.call('xadd', KEYS[1], '*', 'n', n) end";
-  await redis.eval(append, 1, 'stream', ...elements);
+  // A script may use only a second of processor time.
+  for (let from = 0; from < elements.length; from += 1000)
+    await redis.eval(append, 1, 'stream', ...elements.slice(from, from + 1000));
 }
 
 /** The elements of each collection, in the order of `collectionKeys`. */
