@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { ClusterReport } from '../../src/cluster/status/report.ts';
+import { healthPrefix } from '../../src/core/model/health-check.ts';
 import { connect } from '../../src/database/client/connect.ts';
 import { parseEvents } from '../../src/timeline/event.ts';
 import { Lab } from './lab.ts';
@@ -37,6 +38,14 @@ it('is unavailable if the disks take almost the whole timeout', async () => {
   const { code, stdout } = await lab.run(['status', '--exit-code']);
   expect([code, stdout]).toEqual([1, expect.stringContaining('unavailable: ')]);
   expect(stdout).not.toContain('quorum OK');
+});
+
+it('shows its write in the log as a health check, not as a refused write of the user', async () => {
+  expect((await lab.up('--partitions', '1', '--nodes', '1')).code).toBe(0);
+  for (const key of [`${healthPrefix}0`, 'a'])
+    await lab.run(['del', key, '--if-version', '99', '--timeout', '1m']);
+  const { stdout } = await lab.succeed(['get', 'a', '--replicas']);
+  expect(stdout).toMatch(/committed +health check\n.*committed +refused/);
 });
 
 it('names the nodes that were killed from outside in one line', async () => {

@@ -39,10 +39,11 @@ function parseSteps(page) {
   return steps;
 }
 
-/** Leaves out what differs between runs: times, counts, paths, arrows, and which node does what. */
+/** Leaves out what differs between runs: times, counts, versions, paths, arrows, and which node does what. */
 const normalize = (text) =>
   text
     .replaceAll(/[\d.]+ m?s\b|\d+\.\d+|#\d+|\d+ (runs|races|faults)|(?<=^PAGE).*|[│├┤┼─►◄●]/gm, '')
+    .replaceAll(/(?<=version )\d+|(?<=(leader|follower) )[ \d]+ /g, '')
     .replaceAll(/node\d/g, 'node')
     .replaceAll(/ +/g, ' ');
 

@@ -19,6 +19,8 @@ import {
 import type { GroupStatus } from '../model/status.ts';
 import type { Replica } from '../replicas/replica.ts';
 
+const healthCheck = 'health check';
+
 type View = ReplicaView<Excerpt>;
 type Position = Pick<GroupStatus, 'role' | 'term' | 'commitIndex' | 'lastIndex' | 'voters'>;
 
@@ -38,7 +40,7 @@ export function viewOfReplica(replica: Replica | undefined, query: ReplicaQuery)
     unmergedCount: unmerged.length,
     log: replica.raft.entriesBetween(from, lastIndex).map((entry) => {
       const logged = entryOf(entry, key);
-      return partition.refusedWrites.includes(entry.index)
+      return logged.what !== healthCheck && partition.refusedWrites.includes(entry.index)
         ? { ...logged, what: refusedWrite }
         : logged;
     }),
@@ -86,7 +88,7 @@ function entryOf({ index, term, payload }: Entry, asked: string): LoggedEntry<Ex
 }
 
 function contentOf(command: Command, asked: string): Content {
-  if (isHealthCheck(command)) return { ...empty, what: 'health check' };
+  if (isHealthCheck(command)) return { ...empty, what: healthCheck };
   const what = command.kind;
   switch (command.kind) {
     case 'write': {
