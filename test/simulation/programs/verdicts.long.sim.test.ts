@@ -134,8 +134,27 @@ describe('expectedErrors', () => {
 });
 
 describe("an error of the program's own after a fault", () => {
-  test.each<[string, () => unknown]>([
+  test('is also an exit after a condition, even in the handler of the fault', async () => {
+    const exiting = (name: string, condition: string) => {
+      const source = `await fetch('http://web').catch(() => { ${condition} process.exit(1); });`;
+      return { ...resets, programs: { web, job: fileWith(name, source) } };
+    };
+    expect((await simulate(exiting('always.mjs', ''))).excusedCrashes).toBeGreaterThan(0);
+    const { details } = await failure(exiting('checked.mjs', 'if (process.pid)'));
+    expect(details).toMatchObject({ verdict: 'unknown', excused: [{ program: 'job' }] });
+  });
+
+  test('is not accepted by a code that it has only copied', async () => {
+    const copy = () => Object.assign(new Error('money is lost'), { code: 'ECONNRESET' });
+    expect((await failure(failingWith(copy))).message).toContain("Errors: ['money is lost']");
+  });
+
+  test.each<[string, (cause: unknown) => unknown]>([
     ['an error', () => new Error('money is lost')],
+    [
+      'one with a cause, after a condition',
+      (cause) => cause && new Error('money is lost', { cause }),
+    ],
     ['a wrapped one', () => new Error('failed', { cause: new Error('money is lost') })],
     ['a string', () => 'money is lost'],
   ])('leaves no verdict until expectedErrors has it: %s', async (_, createError) => {

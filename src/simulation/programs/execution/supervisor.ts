@@ -55,7 +55,8 @@ export class Supervisor {
         text,
         location: thrown?.location ?? null,
         fault: cause.fault,
-        isGuess: run.settings.expectedErrors === null && isOwnError(end.error),
+        isGuess:
+          run.settings.expectedErrors === null && (end.isConditionalExit || isOwnError(end.error)),
       });
       run.recovery.onExcused(name, cause);
     }

@@ -78,18 +78,26 @@ export function isFailedCheck(error: unknown): boolean {
   const sites = frames.filter(({ owner }) => owner === 'user').map(callSiteOf);
   if (!sites.some(({ isThrown }) => isThrown) || sites.some(({ isInHandler }) => isInHandler))
     return false;
-  return sites.some(({ isConditional }) => isConditional);
+  return isConditional(frames);
 }
 
 /**
  * Has the user's code made up this error, or one that it wraps? Then only the user knows whether it means
- * "the link is down" or "money is lost". The same holds for an exit without an error.
+ * "the link is down" or "money is lost". The same holds for an exit without an error, and for a wrapper that
+ * is created only under some condition.
  */
 export function isOwnError(error: unknown, path: readonly unknown[] = []): boolean {
   if (error instanceof DsysError || Object(error).syscall !== undefined) return false;
+  if (!isError(error)) return true;
+  const frames = framesOf(error);
   const wrapped = wrappedErrorsOf(error).filter((inner) => !path.includes(inner));
-  if (wrapped.length > 0) return wrapped.some((inner) => isOwnError(inner, [...path, error]));
-  return !isError(error) || framesOf(error)[0]?.owner === 'user';
+  if (frames[0]?.owner === 'user' && (wrapped.length === 0 || isConditional(frames))) return true;
+  return wrapped.some((inner) => isOwnError(inner, [...path, error]));
+}
+
+/** Has the user's code tested a condition on the way to this call? */
+export function isConditional(frames: readonly Frame[]): boolean {
+  return frames.some((frame) => frame.owner === 'user' && callSiteOf(frame).isConditional);
 }
 
 export function isInHandler(frames: readonly Frame[]): boolean {

@@ -13,6 +13,7 @@ import { unsettledAwait } from '../../../runtime/process/script-process.ts';
 import type { FaultName } from '../../types.ts';
 import {
   framesOf,
+  isConditional,
   isFailedAssertion,
   isFailedCheck,
   isInHandler,
@@ -34,6 +35,8 @@ export interface Decision {
    * program made on purpose, as in `if (…) throw …`.
    */
   readonly isCheckAfterFault?: boolean;
+  /** True for `if (…) process.exit(1)`, which may be a check even if it is in an error handler. */
+  readonly isConditionalExit?: boolean;
 }
 
 interface ExcusesOptions {
@@ -152,7 +155,8 @@ export class Excuses {
    */
   async decideExit(code: number): Promise<Decision> {
     if (code === unsettledAwait) return { cause: null, error: undefined };
-    return this.#orFailedStart(await this.#decideRequestedExit());
+    const isConditionalExit = isConditional(framesOf(this.#exitRequest?.trace));
+    return { ...this.#orFailedStart(await this.#decideRequestedExit()), isConditionalExit };
   }
 
   /** A server may notice only later in its start that a step has failed. A supervisor then restarts it. */
