@@ -270,9 +270,7 @@ function idleWarnings(
   const { id, effect } = fault;
   const name = `${id} ${describeEffect(effect)}`;
   if (effect.kind === 'clients')
-    return state === null
-      ? []
-      : clientlessWarnings(cluster, { id, name, node: effect.node }, state.calls);
+    return state === null ? [] : clientlessWarnings(cluster, { id, name, ...effect }, state.calls);
   if (!isNetworkEffect(effect) || effect.kind === 'corrupt') return [];
   if (effect.kind === 'lose' && effect.links === undefined) return [];
   const links = nodesOf(cluster)
@@ -328,13 +326,10 @@ function unmatchedWarnings(
   return [{ kind: 'no-traffic', nodes, faults: [id], message, hint }];
 }
 
-/**
- * Warns if a client fault has no clients to hit, because only nodes of the same service use the client
- * port.
- */
+/** Warns if a client fault has no clients to hit. Nodes of the same service do not count as clients. */
 function clientlessWarnings(
   cluster: Cluster,
-  { id, name, node }: { readonly id: string; readonly name: string; readonly node: NodeId },
+  { id, name, node, how }: Readonly<{ id: string; name: string; node: NodeId; how: string }>,
   calls: readonly Call[],
 ): readonly FaultWarning[] {
   if (!cluster.file.servers || !cluster.nodes.includes(node)) return [];
@@ -350,15 +345,27 @@ function clientlessWarnings(
       typeof from === 'object' && from.node !== node && target === client ? from.node : null,
     ),
   );
-  if (callers.length === 0) return [];
-  const reason = `only nodes have connected to ${node} (${callers.join(', ')})`;
+  // A fault on all nodes has hit if clients use any of them. A closed port does not see who is refused.
+  const isInService = ({ to }: Call) => serviceOf(cluster, to) === serviceOf(cluster, node);
+  const mayHaveHit = how === 'refuse' || calls.some((call) => isInService(call) && isClient(call));
+  if (callers.length === 0 && mayHaveHit) return [];
+  const [reason, hint] =
+    callers.length === 0
+      ? [
+          `no client has connected to ${node}`,
+          'let the clients use the address that dsys gives them',
+        ]
+      : [
+          `only nodes have connected to ${node} (${callers.join(', ')})`,
+          'between the nodes of one service, use split, slow or flaky',
+        ];
   return [
     {
       kind: 'no-traffic',
       nodes: [node],
       faults: [id],
       message: `${name} has had no effect so far: ${reason}`,
-      hint: 'between the nodes of one service, use split, slow or flaky',
+      hint,
     },
   ];
 }

@@ -4,10 +4,14 @@
 import type { Cluster } from '../../cluster/cluster.ts';
 import { faultWarnings, missesTarget } from '../../cluster/faults/fault-warnings.ts';
 import type { FaultWarning } from '../../cluster/faults/warning.ts';
+import { liveProcess } from '../../cluster/processes/node-process.ts';
 import { crashedNodes } from '../../cluster/status/probe.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { describeCrash } from '../runs/workloads/workload-system.ts';
+import { waitForServers } from '../servers/readiness.ts';
 import type { LostResponses } from './api.ts';
+
+const dyingMsMax = 5000;
 
 export class Surprises {
   readonly rules: (LostResponses & { readonly summary: string })[] = [];
@@ -40,20 +44,27 @@ export class Surprises {
     }
   }
 
-  /** Called at the end of a test, before its nodes are started again. Each rule is looked at once. */
-  noteEnd(cluster: Cluster | null): void {
-    for (const { name, crash } of cluster?.file.servers ? crashedNodes(cluster) : [])
-      if (crash)
+  /** Called before nodes start, which would hide their crashes. The test knows of those that it `names`. */
+  noteCrashes(cluster: Cluster, names: readonly string[] = []): void {
+    for (const { name, crash } of cluster.file.servers ? crashedNodes(cluster) : [])
+      if (crash && !names.includes(name))
         this.#found.set(
           `${name} crashed: ${describeCrash(crash)}`,
-          'if the test expects this crash, call start() before it ends',
+          `if the test expects this crash, call start('${name}')`,
         );
+  }
+
+  /** Each rule is looked at once. */
+  async noteEnd(cluster: Cluster | null): Promise<void> {
     for (const { summary } of this.rules.splice(0).filter(({ count }) => count === 0))
       this.#found.set(
         `no operation has matched ${summary}`,
         'check the key, the operation or the text of loseResponse, and await it before the operation',
       );
-    if (cluster !== null) this.noteFaults(cluster, 'ending');
+    if (cluster === null) return;
+    this.noteFaults(cluster, 'ending');
+    if (cluster.file.servers) await waitForDyingServers(cluster);
+    this.noteCrashes(cluster);
   }
 
   /** Throws what was found, and forgets it, so that the next test does not fail too. */
@@ -64,4 +75,12 @@ export class Surprises {
     this.#read.clear();
     if (message !== '') throw new DsysError({ code: 'not-as-expected', message, hint });
   }
+}
+
+/** A wrapper such as `npm start` ends a moment after its server, whose port is closed by then. */
+async function waitForDyingServers(cluster: Cluster): Promise<void> {
+  const running = cluster.nodes.filter((node) => liveProcess(cluster.paths, node) !== null);
+  await waitForServers(cluster, running, { timeoutMs: dyingMsMax }, 'listening').catch((cause) => {
+    if (!(cause instanceof DsysError)) throw cause;
+  });
 }

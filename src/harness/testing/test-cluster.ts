@@ -163,6 +163,7 @@ export class LiveTestCluster implements TestCluster {
 
   async restart(target: string): Promise<readonly string[]> {
     checks.target(target, 'target', 'restart');
+    this.#surprises.noteCrashes(this.#cluster, target.split(','));
     return this.#act('restart', target);
   }
 
@@ -375,7 +376,7 @@ export class LiveTestCluster implements TestCluster {
 
   async cleanup(options: { timeoutMs?: number } = {}): Promise<void> {
     checks.waitOptions(options, 'options', 'cleanup');
-    this.#surprises.noteEnd(this.#cluster);
+    await this.#surprises.noteEnd(this.#cluster);
     const timeoutMs = options.timeoutMs ?? waitMsDefault;
     await this.heal();
     const all = ['all', ...gatewaysOf(this.#cluster.paths)].join();
@@ -432,7 +433,7 @@ export class LiveTestCluster implements TestCluster {
     await Promise.all([...this.#connections].map((db) => db.close()));
     try {
       const exists = existsSync(clusterPaths(this.#name, this.home).clusterFile);
-      this.#surprises.noteEnd(exists ? this.#cluster : null);
+      await this.#surprises.noteEnd(exists ? this.#cluster : null);
     } finally {
       await this.#reaper.end();
     }
@@ -469,6 +470,7 @@ export class LiveTestCluster implements TestCluster {
     actions: readonly NodeAction[],
     target: string,
   ): Promise<readonly string[]> {
+    this.#surprises.noteCrashes(this.#cluster, target.split(','));
     const changed: string[] = [];
     // Act on one target at a time, because a list is rejected as a whole if the action does not apply to
     // one node.

@@ -137,6 +137,20 @@ test('a fault that has missed fails the test, unless the test has read its warni
   await expect(cluster.stop()).rejects.toMatchObject({ code: 'not-as-expected' });
 });
 
+test('a client fault says so until a client connects to any node', async () => {
+  await using cluster = await startCluster({ nodes: 2, command: server, timeoutMs: 200_000 });
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  onTestFinished(() => emitWarning.mockRestore());
+  await cluster.clients('slow', 'all', { delayMs: 1 });
+  const missed = {
+    kind: 'no-traffic',
+    message: expect.stringContaining('no client has connected'),
+  };
+  expect(await cluster.warnings()).toMatchObject([missed, missed]);
+  await ask(cluster.addresses[0]);
+  await eventually(async () => (await cluster.warnings()).length === 0);
+});
+
 test('a caller that cannot be identified is reported', async () => {
   const { cluster, told, hold, json } = await open(2);
   await hold(0, told[0]?.DSYS_PEERS);

@@ -354,6 +354,18 @@ test('cleanup() starts a crashed node and then rejects once, and stop() rejects 
   await cluster.kill('node1');
   await cleanup();
   await crash();
+  await cluster.start('node1');
+  await cleanup();
+  await crash();
+  await cluster.start();
+  await expect(cluster.stop()).rejects.toThrow(/^node1 crashed/);
+});
+
+test('stop() notices a crash whose wrapper has not ended yet', async () => {
+  const app = `require('http').createServer(() => process.exit(1)).listen(process.env.DSYS_PORT)`;
+  const command = ['sh', '-c', '"$0" -e "$1"; sleep 0.3; exit 1', process.execPath, app];
+  await using cluster = await startCluster({ command, nodes: 1, timeoutMs: 200_000 });
+  await expect(fetch(`http://${cluster.addresses[0]}`)).rejects.toThrow();
   await expect(cluster.stop()).rejects.toThrow(/^node1 crashed/);
 });
 
