@@ -41,6 +41,7 @@ it('every --yes can be written as --force', () => {
 
 it.each([
   ['scan user:', ['scan --prefix user:']],
+  ['scan *', ['scan']],
   ['scan -q user:* --limit 3', ['scan --prefix user: --quiet --limit 3']],
   ['up 5', ['up --nodes 5']],
   ['up --replication 5 5', ['up --nodes 5 --replication 5']],

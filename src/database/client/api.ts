@@ -28,7 +28,7 @@ export interface NodeAddress {
 export interface ConnectOptions {
   /** `dsys://NAME` for a cluster in DSYS_HOME, or `etcd://HOST:PORT` (docs/guide/etcd.md). */
   readonly url?: string;
-  /** Name of a cluster in DSYS_HOME. Default: as for commands, from DSYS_CLUSTER, dsys.yaml or `dsys use`. */
+  /** Name of a cluster in DSYS_HOME. Default: from DSYS_CLUSTER, dsys.yaml or `dsys use`. */
   readonly cluster?: string;
   /** Default: the environment variable DSYS_HOME, or `~/.dsys`. */
   readonly home?: string;

@@ -103,6 +103,7 @@ export function suggestForArguments(
   }
   const asFlag = (flag: string, value: string) =>
     args.length > 1 || flags.includes(flag) ? null : askIfMeant(command, flag, value, ...flags);
+  if (command === 'scan' && ['', '*'].includes(first)) return askIfMeant('scan', ...flags);
   if (command === 'scan') return asFlag('--prefix', first.replace(/\*$/, ''));
   if (command !== 'up') return null;
   if (/^node\d+$/.test(first)) return askIfMeant('start', ...args);
