@@ -41,7 +41,6 @@ it('every --yes can be written as --force', () => {
 
 it.each([
   ['scan user:', ['scan --prefix user:']],
-  ['scan *', ['scan']],
   ['scan -q user:* --limit 3', ['scan --prefix user: --quiet --limit 3']],
   ['up 5', ['up --nodes 5']],
   ['up --replication 5 5', ['up --nodes 5 --replication 5']],
@@ -65,6 +64,7 @@ it.each([
   ['up --consistency=one', 'export DSYS_CONSISTENCY=one'],
   ['up --consistency', 'export DSYS_CONSISTENCY=quorum'],
   ['up 5 --nodes 3', 'dsys up --help'],
+  ['scan *', 'did you mean dsys scan?'],
   ['export compose --dri ./out', 'did you mean --dir?'],
   ['replace node 2', 'dsys replace --help'],
 ])('dsys %s points to %s', async (line, text) => {
