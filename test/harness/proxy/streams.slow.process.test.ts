@@ -128,6 +128,7 @@ test('a fault affects the first connections, or a share of them', async () => {
   await cluster.clients('refuse', 'node1', { connections: '50%' });
   await dsys('heal f1');
   expect(new Set(await outcomes(40))).toEqual(new Set(['<closed>', 'ok']));
+  expect(await cluster.warnings()).toEqual([]);
 });
 
 test.each([
@@ -175,7 +176,7 @@ test('loseResponse counts its matches, and cleanup rejects if there was none', a
   expect([lost.count, onLink.count]).toEqual([2, 0]);
   await expect(cluster.cleanup()).rejects.toMatchObject({
     code: 'not-as-expected',
-    message: expect.stringMatching(/^no operation has matched flaky node1, .*"SYNC"\)$/),
+    message: expect.stringMatching(/^no operation has matched flaky node1, .*"SYNC"\)$/m),
   });
 });
 
@@ -194,6 +195,7 @@ test('faults of the clients of one node add up, and a new amount replaces the ol
     { disturbances: expect.stringContaining('clients reset, clients slow, slow') },
     { disturbances: expect.stringMatching(/^slow/) },
   ]);
+  expect(await cluster.warnings()).toMatchObject([{ kind: 'no-traffic' }]);
 });
 
 test('clients refuse spares a replica that uses the address for clients, also when it connects again', async () => {

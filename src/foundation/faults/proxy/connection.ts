@@ -55,7 +55,9 @@ export class FaultyConnection {
   /** Replaces the rules. */
   apply(rules: ConnectionRules): void {
     if (this.#isReset) return;
-    if (directions.some((direction) => rules[direction].some(({ isBroken }) => isBroken))) {
+    const broken = [...rules.requests, ...rules.responses].filter(({ isBroken }) => isBroken);
+    if (broken.length > 0) {
+      for (const rule of broken) rule.onMatch?.();
       this.reset();
       return;
     }
