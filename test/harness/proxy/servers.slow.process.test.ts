@@ -282,6 +282,7 @@ test('the addresses of a dead server refuse connections until it starts again', 
 
   await expect(ask(first?.DSYS_ADDRESS, '/crash')).rejects.toThrow();
   await eventually(async () => (await outcomes()).every((code) => code === 'ECONNREFUSED'));
+  await expect(cluster.stop()).rejects.toThrow(/^node1 crashed/);
 });
 
 test('startCluster takes a command', async () => {

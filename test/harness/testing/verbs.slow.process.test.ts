@@ -231,7 +231,7 @@ describe('cleanup', () => {
     await using own = await startCluster({ nodes: 2, command: ['node', '-e', server, '{port}'] });
     await own.split('node1');
     await own.kill('node2');
-    await own.cleanup(long);
+    await expect(own.cleanup(long)).rejects.toThrow('has had no effect');
     expect(await own.status()).toMatchObject({
       nodes: [{ state: 'up' }, { state: 'up' }],
       faults: [],

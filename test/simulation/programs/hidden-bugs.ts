@@ -5,6 +5,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
 import net from 'node:net';
 import { join } from 'node:path';
+import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { type Program, simulate } from '../../../src/simulation/programs/simulate.ts';
 import { failure, out } from './outcomes.ts';
@@ -90,6 +91,14 @@ const hidingPlaces: Record<string, string> = {
     }`,
 };
 
+/** These replace or drop the fault's error, or exit after a condition, so a pass needs `expectedErrors`. */
+const ownErrorPlaces = [
+  'exit code after a cleanup',
+  'replaced',
+  'caught and logged by a framework',
+  'in a retry',
+];
+
 const preamble = `import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import fs from 'node:fs';
@@ -151,6 +160,12 @@ export function testHiddenBugs({ every, seeds }: { every: number; seeds: number 
 
   test.each(rows)('the twin of $bug passes: $place', async ({ bug, place }) => {
     const [options, run] = simulation(bug, place, true);
-    expect(await simulate({ ...options, seeds }, run)).toMatchObject({ seeds, undecided: 0 });
+    const result = await simulate({ ...options, seeds }, run).catch(({ details, message }) => {
+      const hasOwnErrors = bug.startsWith('a timeout') || ownErrorPlaces.includes(place);
+      expect([details.verdict, hasOwnErrors], message).toEqual(['unknown', true]);
+      const expectedErrors = runInNewContext(String(/expectedErrors: (.*)/.exec(message)?.[1]));
+      return simulate({ ...options, seeds, expectedErrors }, run);
+    });
+    expect(result).toMatchObject({ seeds, undecided: 0 });
   });
 }

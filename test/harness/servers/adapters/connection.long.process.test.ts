@@ -84,5 +84,6 @@ test('the pooled connection of a probe bypasses a fault only once a workload use
     expect(bypasses()).toEqual([]);
     await read(new AdapterConnection(loaded, cluster, 'node1'));
     expect(bypasses()).toHaveLength(1);
+    await expect(running.stop()).rejects.toThrow('bypass the proxy');
   });
 });
