@@ -351,10 +351,7 @@ function clientlessWarnings(
   if (callers.length === 0 && mayHaveHit) return [];
   const [reason, hint] =
     callers.length === 0
-      ? [
-          `no client has connected to ${node}`,
-          'let the clients use the address that dsys gives them',
-        ]
+      ? [`no client has connected to ${node}`, 'let the clients connect through the proxy']
       : [
           `only nodes have connected to ${node} (${callers.join(', ')})`,
           'between the nodes of one service, use split, slow or flaky',

@@ -32,7 +32,10 @@ export interface ConnectOptions {
   readonly cluster?: string;
   /** Default: the environment variable DSYS_HOME, or `~/.dsys`. */
   readonly home?: string;
-  /** The nodes' addresses, instead of a name. Requires `keys` and `clusterId`; nothing is read from DSYS_HOME. */
+  /**
+   * The nodes' addresses, instead of a name.
+   * Requires `keys` and `clusterId`; nothing is read from DSYS_HOME.
+   */
   readonly addresses?: readonly NodeAddress[];
   readonly keys?: KeyPair;
   readonly clusterId?: string;

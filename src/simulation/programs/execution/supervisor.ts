@@ -49,14 +49,16 @@ export class Supervisor {
     if (isExcused) {
       const { text, thrown } = ending;
       const { message } = step.event;
+      const isOwn = isOwnError(end.error);
+      const isGuess = run.settings.expectedErrors === null && (end.isConditionalExit || isOwn);
       run.excuses.push({
         program: name,
         message,
-        text,
+        // The program may have copied a code such as ECONNRESET, which would accept other errors too.
+        text: isOwn ? { ...text, code: null } : text,
         location: thrown?.location ?? null,
         fault: cause.fault,
-        isGuess:
-          run.settings.expectedErrors === null && (end.isConditionalExit || isOwnError(end.error)),
+        isGuess,
       });
       run.recovery.onExcused(name, cause);
     }

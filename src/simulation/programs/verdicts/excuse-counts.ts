@@ -97,7 +97,7 @@ export function formatExcuse({ program, message, count, faults }: ExcusedError):
 /** The source text of an entry of `expectedErrors` that matches the error, with any values if it `varies`. */
 export function formatPattern({ message, code }: ErrorText, varies = false): string {
   // Many different errors share a code such as ERR_ASSERTION, so only those of system calls stand for one.
-  if (code !== null && /^E[A-Z]+$/.test(code) && message.includes(code)) return inspect(code);
+  if (code !== null && /^E[A-Z]+$/.test(code)) return inspect(code);
   const [line = ''] = message
     .trim()
     .slice(0, patternLengthMax)
