@@ -245,7 +245,10 @@ async function presentRunning(
 /** `dsys up && npm test` may go on if a fault only degrades the cluster, but not if it does not work. */
 async function exitCodeDuringFaults(cluster: Cluster): Promise<number> {
   const { readStatus } = await import('../src/harness/inspection/status.ts');
-  const works = !cluster.file.servers && (await readStatus(cluster)).health !== 'unavailable';
+  const { health, nodes } = await readStatus(cluster);
+  const works = cluster.file.servers
+    ? nodes.every(({ state }) => state === 'up')
+    : health !== 'unavailable';
   return works ? exitCodes.done : exitCodes.unavailable;
 }
 

@@ -12,12 +12,19 @@ let lab: Lab;
 const run = (line: string) => lab.run(line.split(' '));
 const succeed = (line: string) => lab.succeed(line.split(' '));
 
+const withoutMajority = [
+  'flaky all 100%',
+  'drop --kind vote all',
+  'slow all 3s',
+  'disk slow all 3s',
+  'split node1,node2',
+];
+
 async function expectUpDespite(fault: string): Promise<void> {
   await succeed(fault);
   expect((await succeed('down')).stdout).toMatch(/f1 .*: .*\n(.*\n)*.*dsys heal/);
   const { code, stdout, stderr } = await run('up');
-  // Whether a fault leaves the data available can depend on who is elected.
-  expect([0, 3]).toContain(code);
+  expect(code, stdout).toBe(withoutMajority.includes(fault) ? 3 : 0);
   expect(stdout).toMatch(/f1 .*: .*\n(.*\n)*.*dsys heal/);
   expect(stdout + stderr).not.toContain('ready');
   await succeed('heal');
@@ -147,4 +154,14 @@ it('servers start again during a split that keeps them from getting ready', asyn
   const { code, json } = await lab.json(['up', '--name', 'servers']);
   expect(code).toBe(3);
   expect(json.value).toMatchObject({ ready: false, faults: [{ id: 'f1' }] });
+});
+
+it('up accepts servers that are ready despite a split', async () => {
+  lab = await Lab.open();
+  onTestFinished(() => lab.close());
+  const listen = "require('net').createServer().listen(process.env.DSYS_PORT)";
+  const flags = ['--nodes', '2', '--timeout', '200s'];
+  await once(lab.start(['run', ...flags, '--', process.execPath, '-e', listen]).stdout, 'data');
+  await succeed('split node1 --name servers');
+  await succeed('up --name servers');
 });
