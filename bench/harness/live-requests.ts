@@ -13,9 +13,9 @@ import { type Outcome, runProgram } from '../lib/runner.ts';
 import { heapMiB } from '../simulation/simulated-services.ts';
 
 const slowdownMax = 2;
-const growthMiBMax = 5;
-/** Each request gets at least so many races and faults. */
-const runsPerRequest = 19;
+const growthMiBMax = 2;
+/** Each request gets about so many races and faults. */
+const runsPerRequest = 28;
 
 const service = `
   const { Pool } = require(${JSON.stringify(createRequire(import.meta.url).resolve('pg'))});
@@ -49,7 +49,7 @@ function createSchema(tables: number, rows: number): string {
   ].join(';');
 }
 
-/** Calls `sample` before each race and fault, and returns its results. */
+/** Calls `sample` before each race and fault. Each new request or pair begins a new list of its results. */
 async function search(schema: string, requests: number, sample: () => number) {
   const { servers } = await describeServers({
     recipe: 'postgres',
@@ -57,9 +57,11 @@ async function search(schema: string, requests: number, sample: () => number) {
     command: ['node', '-e', service],
   });
   const path = `for i in $(seq ${requests}); do curl -fsS -X POST "$URL/r$i"; done`;
-  const samples: number[] = [];
-  const report = (_: string, details: readonly string[]) =>
-    void (details.length > 0 && samples.push(sample()));
+  const samples: number[][] = [];
+  const report = (step: string, details: readonly string[]) => {
+    if (details.length > 0) samples.at(-1)?.push(sample());
+    else if (step.startsWith('testing')) samples.push([]);
+  };
   const options = {
     name: temporaryName('bench'),
     basePort: undefined,
@@ -76,7 +78,7 @@ async function search(schema: string, requests: number, sample: () => number) {
 
 async function measureRunMs(schema: string): Promise<number> {
   const busyMs = () => cpus().reduce((sum, { times }) => sum + times.user + times.sys, 0);
-  const samples = await search(schema, 3, busyMs);
+  const samples = (await search(schema, 3, busyMs)).flat();
   return (Number(samples.at(-1)) - Number(samples[0])) / (samples.length - 1);
 }
 
@@ -85,16 +87,20 @@ await runProgram({
   async run({ rounds }): Promise<Outcome> {
     const emptyMs = await measureRunMs(createSchema(0, 0));
     const largeMs = await measureRunMs(createSchema(297, 1_000_000));
-    const heaps = await search(createSchema(0, 0), Math.ceil(rounds / runsPerRequest), heapMiB);
-    const earlyMiB = Number(heaps[Math.floor(heaps.length / 10)]);
+    const requests = Math.ceil(rounds / runsPerRequest);
+    const lists = await search(createSchema(0, 0), requests, heapMiB);
+    // Each request keeps its controls until the end. While none is new, only a leak makes the heap grow.
+    const [heaps = []] = lists.toSorted((a, b) => b.length - a.length);
+    const earlyMiB = Number(heaps[0]);
     const lateMiB = Number(heaps.at(-1));
+    const all = lists.flat();
     const slowdown = largeMs / emptyMs;
     return {
       json: { emptyMs, largeMs, slowdown, runs: heaps.length, earlyMiB, lateMiB },
       text: [
         `a run costs ${largeMs.toFixed(0)} ms with a million rows, and ${emptyMs.toFixed(0)} ms with none`,
-        `${heaps.length} runs`,
-        `heap: ${earlyMiB.toFixed(1)} MiB after a tenth, ${lateMiB.toFixed(1)} MiB at the end`,
+        `${requests} requests take ${all.length} runs, and ${all.at(-1)?.toFixed(1)} MiB of heap`,
+        `in ${heaps.length} runs without a new request, it grows by ${(lateMiB - earlyMiB).toFixed(1)} MiB`,
       ].join('\n'),
       broken:
         lateMiB - earlyMiB > growthMiBMax
