@@ -73,6 +73,7 @@ async function search(schema: string, requests: number, sample: () => number) {
   const config = { ...collectLists(() => []), command: ['sh', '-ec', path], settleMs: 200 };
   const failures = await searchLive(servers, config, options, async (result) => result.failures);
   if (failures.length > 0) throw new Error(`a correct service fails: ${failures[0]?.id}`);
+  if (!samples.some(({ length }) => length > 1)) throw new Error('the search reported no runs');
   return samples;
 }
 
