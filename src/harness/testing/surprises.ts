@@ -4,7 +4,8 @@
 import type { Cluster } from '../../cluster/cluster.ts';
 import { faultWarnings, missesTarget } from '../../cluster/faults/fault-warnings.ts';
 import type { FaultWarning } from '../../cluster/faults/warning.ts';
-import { liveProcess } from '../../cluster/processes/node-process.ts';
+import { isRunning, liveProcess } from '../../cluster/processes/node-process.ts';
+import { isListening } from '../../cluster/processes/proxy-process.ts';
 import { crashedNodes } from '../../cluster/status/probe.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { describeCrash } from '../runs/workloads/workload-system.ts';
@@ -19,6 +20,8 @@ export class Surprises {
   readonly #found = new Map<string, string>();
   readonly #emitted = new Set<string>();
   readonly #read = new Set<string>();
+  /** The pids of the nodes that have been seen listening. */
+  readonly #listened = new Set<number>();
 
   /** What the test has read is no surprise to it. */
   readWarnings(cluster: Cluster): readonly FaultWarning[] {
@@ -54,6 +57,22 @@ export class Surprises {
         );
   }
 
+  /** Called after nodes have started. A fault may have kept one of them from listening. */
+  async noteStart(cluster: Cluster): Promise<void> {
+    for (const { node, pid } of runningServers(cluster))
+      if (!this.#listened.has(pid) && (await isListening(cluster, node))) this.#listened.add(pid);
+  }
+
+  /** A wrapper such as `node --watch` outlives a server that has crashed. */
+  async #noteClosedPorts(cluster: Cluster): Promise<void> {
+    for (const { node, pid } of runningServers(cluster))
+      if (this.#listened.has(pid) && !(await isListening(cluster, node)))
+        this.#found.set(
+          `${node} no longer listens, although its command still runs`,
+          `if the test expects this, call restart('${node}')`,
+        );
+  }
+
   /** Each rule is looked at once. */
   async noteEnd(cluster: Cluster | null): Promise<void> {
     for (const { summary } of this.rules.splice(0).filter(({ count }) => count === 0))
@@ -64,6 +83,7 @@ export class Surprises {
     if (cluster === null) return;
     this.noteFaults(cluster, 'ending');
     if (cluster.file.servers) await waitForDyingServers(cluster);
+    await this.#noteClosedPorts(cluster);
     this.noteCrashes(cluster);
   }
 
@@ -75,6 +95,13 @@ export class Surprises {
     this.#read.clear();
     if (message !== '') throw new DsysError({ code: 'not-as-expected', message, hint });
   }
+}
+
+function runningServers(cluster: Cluster): readonly { node: string; pid: number }[] {
+  return (cluster.file.servers ? cluster.nodes : []).flatMap((node) => {
+    const live = liveProcess(cluster.paths, node);
+    return live !== null && isRunning(cluster.paths, node) ? [{ node, pid: live.pid }] : [];
+  });
 }
 
 /** A wrapper such as `npm start` ends a moment after its server, whose port is closed by then. */

@@ -60,7 +60,7 @@ import type {
   TestCluster,
 } from './api.ts';
 import { checks, parseDelay, parseOffset, parseShare } from './parameters.ts';
-import { Surprises } from './surprises.ts';
+import type { Surprises } from './surprises.ts';
 import { TestHistory } from './test-history.ts';
 
 const actionMsMax = 60_000;
@@ -85,7 +85,7 @@ export class LiveTestCluster implements TestCluster {
   readonly #reaper: Reaper;
   readonly #artifacts: string | null;
   readonly #connections = new Set<Db>();
-  readonly #surprises = new Surprises();
+  readonly #surprises: Surprises;
   /** The recorded history. Null for a user's servers, whose clients dsys does not see. */
   readonly #history: TestHistory | null;
 
@@ -94,11 +94,13 @@ export class LiveTestCluster implements TestCluster {
     readonly name: string;
     readonly reaper: Reaper;
     readonly artifacts: string | null;
+    readonly surprises: Surprises;
   }) {
     this.home = options.home;
     this.#name = options.name;
     this.#reaper = options.reaper;
     this.#artifacts = options.artifacts;
+    this.#surprises = options.surprises;
     const cluster = this.#cluster;
     this.#history = can(kindOf(cluster), 'store') ? new TestHistory(cluster) : null;
   }
@@ -462,6 +464,7 @@ export class LiveTestCluster implements TestCluster {
       timeoutMs: actionMsMax,
       warn: () => undefined,
     });
+    await this.#surprises.noteStart(this.#cluster);
     return nodes.filter(({ changed }) => changed).map(({ name }) => name);
   }
 

@@ -4,10 +4,12 @@
 import { mkdtemp, realpath } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { readCluster } from '../../cluster/cluster.ts';
 import { reapOnExit, startTemporaryCluster } from '../../cluster/lifecycle/temporary-cluster.ts';
 import { forCaller } from '../../database/client/validation/caller-errors.ts';
 import { DsysError, exitCodes } from '../../foundation/errors.ts';
 import { parseEtcdTable } from '../../foundation/home/etcd-settings.ts';
+import { clusterPaths } from '../../foundation/home/home.ts';
 import {
   artifactsDirectory,
   errorWithArtifacts,
@@ -19,6 +21,7 @@ import { otherDatabaseWarnings } from '../servers/other-databases.ts';
 import { describeServers } from '../servers/server-source.ts';
 import type { StartOptions, TestCluster } from './api.ts';
 import { checks } from './parameters.ts';
+import { Surprises } from './surprises.ts';
 import { LiveTestCluster } from './test-cluster.ts';
 
 export type { FaultWarning } from '../../cluster/faults/warning.ts';
@@ -103,7 +106,9 @@ export async function startCluster(options: StartOptions = {}): Promise<TestClus
         },
       ),
     );
-    return new LiveTestCluster({ home, name, reaper, artifacts });
+    const surprises = new Surprises();
+    await surprises.noteStart(readCluster(clusterPaths(name, home)));
+    return new LiveTestCluster({ home, name, reaper, artifacts, surprises });
   } catch (cause) {
     await reaper.end();
     if (artifacts === null || !(cause instanceof DsysError) || cause.exitCode === exitCodes.usage)

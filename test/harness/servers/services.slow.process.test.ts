@@ -361,12 +361,23 @@ test('cleanup() starts a crashed node and then rejects once, and stop() rejects 
   await expect(cluster.stop()).rejects.toThrow(/^node1 crashed/);
 });
 
-test('stop() notices a crash whose wrapper has not ended yet', async () => {
+test.each([false, true])('stop() notices a crash in a wrapper; restarted: %s', async (restarts) => {
   const app = `require('http').createServer(() => process.exit(1)).listen(process.env.DSYS_PORT)`;
-  const command = ['sh', '-c', '"$0" -e "$1"; sleep 0.3; exit 1', process.execPath, app];
+  const command = ['sh', '-c', '"$0" -e "$1"; sleep 999', process.execPath, app];
   await using cluster = await startCluster({ command, nodes: 1, timeoutMs: 200_000 });
+  if (restarts) await cluster.restart('node1');
   await expect(fetch(`http://${cluster.addresses[0]}`)).rejects.toThrow();
-  await expect(cluster.stop()).rejects.toThrow(/^node1 crashed/);
+  await expect(cluster.stop()).rejects.toThrow(/^node1 no longer listens/);
+});
+
+test('stop() accepts a worker without a port, and a paused server', async () => {
+  const app = `require('net').createServer().listen(process.env.DSYS_PORT)`;
+  const db = { command: [process.execPath, '-e', app] };
+  const worker = { command: 'sleep 999', application: true, ports: [] };
+  const config = writeConfig(JSON.stringify({ services: { db, worker } }));
+  const cluster = await startCluster({ config, timeoutMs: 200_000 });
+  await cluster.pause('db');
+  await expect(cluster.stop()).resolves.toBeUndefined();
 });
 
 test.each([
