@@ -1,10 +1,10 @@
 // `npm run bench -- viewer`: how long the page of a failed run with 200,000 messages takes to open, to search
-// and to scroll. With the argument `node`, this file is the program under test: it sends every broadcast to
-// all peers a hundred times in a row, so a split loses it.
+// and to scroll, and how smoothly a busy cluster is replayed. With the argument `node`, this file is the
+// program under test: it sends every broadcast to all peers a hundred times in a row, so a split loses it.
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, statSync } from 'node:fs';
+import { mkdtempSync, statSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,10 +13,12 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { percentile } from '../../src/database/events/operations.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
+import { offlinePage } from '../../src/timeline/offline-page.ts';
+import { busyTimeline } from '../lib/busy-timeline.ts';
 import { median, type Outcome, runProgram } from '../lib/runner.ts';
 
 const copies = 100;
-const goals = { messages: 200_000, openMs: 2000, frameMs: 34 };
+const goals = { messages: 200_000, openMs: 2000, frameMs: 34, replayFps: 15 };
 const dsys = join(packageRoot(), 'bin/dsys.js');
 
 function beNode(): void {
@@ -79,6 +81,28 @@ async function use(page: Page) {
   return { rows, frameMs, frameMs99, searchMs };
 }
 
+/** The frames per second during three seconds. */
+const counting = `new Promise((resolve) => {
+  let [frames, start] = [0, performance.now()];
+  const count = (now) => {
+    frames += 1;
+    if (now < start + 3000) requestAnimationFrame(count);
+    else resolve(Math.round((frames * 1000) / (now - start)));
+  };
+  requestAnimationFrame(count);
+})`;
+
+async function replay(browser: Browser, path: string): Promise<number> {
+  writeFileSync(path, offlinePage({ title: 'busy', events: busyTimeline() }));
+  const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
+  await page.goto(pathToFileURL(path).href);
+  await page.locator('.summary').getByText('All 9 nodes are up').waitFor();
+  const fps = Number(await page.evaluate(counting));
+  if (Number(await page.getByLabel('Moment').inputValue()) === 0)
+    throw new Error('the page did not play the timeline');
+  return fps;
+}
+
 async function addressOf(server: ChildProcess): Promise<string> {
   const [line] = await once(
     createInterface({ input: server.stdout as NodeJS.ReadableStream }),
@@ -121,21 +145,24 @@ else
       const openMs = median(opened.served);
       const reportMs = median(opened.report);
       const used = await use((await open(browser, address)).page);
+      const replayFps = await replay(browser, join(home, 'busy.html'));
       const reportMB = (statSync(report).size / 1e6).toFixed(1);
       return {
-        json: { messages, commandMs, openMs, reportMs, ...used },
+        json: { messages, commandMs, openMs, reportMs, ...used, replayFps },
         text: [
           `${messages} messages, ${used.rows} rows`,
           `dsys ui prints its address after ${commandMs} ms, and the page shows the cause after ${openMs} ms`,
           `the report (${reportMB} MB) shows it after ${reportMs} ms`,
           `scrolling: ${used.frameMs} ms per frame (median), ${used.frameMs99} ms (99 %)`,
           `a search: ${used.searchMs} ms`,
+          `replaying nine nodes with 5,000 operations a second: ${replayFps} frames per second`,
         ].join('\n'),
         broken: used.rows < messages ? ['the diagram lacks messages'] : [],
         missed: [
           ...(messages < goals.messages ? ['number of messages'] : []),
           ...(Math.max(openMs, reportMs) > goals.openMs ? ['time to open'] : []),
           ...(used.frameMs99 > goals.frameMs ? ['smooth scrolling'] : []),
+          ...(replayFps < goals.replayFps ? ['smooth replay'] : []),
         ],
       };
     },

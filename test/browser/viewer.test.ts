@@ -6,13 +6,14 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { busyTimeline } from '../../bench/lib/busy-timeline.ts';
 import { launch } from '../../bench/lib/chromium.ts';
 import type { TimelineEvent } from '../../src/timeline/event.ts';
 import { offlinePage } from '../../src/timeline/offline-page.ts';
 import { openViewer, type Viewer, type ViewerSource } from '../../src/ui/viewer/server.ts';
 import { openPage } from './chromium.ts';
 import { FakeCluster, refusal } from './fake-cluster.ts';
-import { busyTimeline, simulatedStory, withViolation } from './timelines.ts';
+import { simulatedStory, withViolation } from './timelines.ts';
 
 let browser: Browser;
 let story: readonly TimelineEvent[];
@@ -225,20 +226,9 @@ it('a report shows the violation when it opens', async () => {
 
 it('replays nine nodes with 5,000 operations a second', async () => {
   const address = await serve(finished(busyTimeline()));
-  const { page } = await openPage(browser, address, { reducedMotion: 'no-preference' });
+  const { page, errors } = await openPage(browser, address, { reducedMotion: 'no-preference' });
   await waitFor(page, 'All 9 nodes are up');
-  const framesPerSecond = await page.evaluate(
-    `new Promise((resolve) => {
-      let [frames, start] = [0, performance.now()];
-      const count = (now) => {
-        frames += 1;
-        if (now < start + 3000) requestAnimationFrame(count);
-        else resolve((frames * 1000) / (now - start));
-      };
-      requestAnimationFrame(count);
-    })`,
-  );
-  console.log(`${Number(framesPerSecond).toFixed(0)} frames per second`);
-  // Browsers on shared machines draw without a graphics card.
-  expect(framesPerSecond).toBeGreaterThan(15);
+  const moment = page.getByLabel('Moment');
+  await vi.waitUntil(async () => Number(await moment.inputValue()) >= 3000, 120_000);
+  expect(errors).toEqual([]);
 });
