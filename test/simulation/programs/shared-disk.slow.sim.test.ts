@@ -86,6 +86,7 @@ describe('a lock', () => {
       sharedDisk,
       programs: { a, b },
       faults: ['pause'],
+      expectedErrors: ['timeout'],
       seeds: 20,
     });
     expect(result.excusedCrashes).toBeGreaterThan(0);
