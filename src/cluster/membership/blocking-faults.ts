@@ -74,5 +74,8 @@ function arrives(
   to: string,
 ): boolean {
   const link = linkState(effects.filter(isNetworkEffect), { from: nodeId(from), to: nodeId(to) });
-  return !link.isCut && link.loss < 1 && !link.dropped.has(kind);
+  const isRejected = effects.some(
+    (each) => each.kind === 'corrupt' && each.node === from && each.how === 'bad-signature',
+  );
+  return !isRejected && !link.isCut && link.loss < 1 && !link.dropped.has(kind);
 }

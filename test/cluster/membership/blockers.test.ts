@@ -88,6 +88,15 @@ it('a move is blocked by the nodes that take part in it', () => {
   ]);
 });
 
+it.each([
+  ['silent', ['node1 cannot replicate to node4']],
+  ['bad-signature', ['node1 cannot replicate to node4']],
+  ['replay', []],
+  ['wrong-value', []],
+] as const)('a move to a node that is corrupt in the way %s has the blockers %j', (how, texts) => {
+  expect(blockers(toNode4, {}, [{ kind: 'corrupt', node: nodeId('node4'), how }])).toEqual(texts);
+});
+
 it('a move is blocked if no possible leader hears from the control group', () => {
   const nodes = members.map((name) => nodeReport(name, { state: 'up' }));
   const row = controlRow({ members, placement: [names, ['node4']] });
