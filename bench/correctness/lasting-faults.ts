@@ -75,6 +75,7 @@ async function prepare(cluster: BenchCluster, db: Db, { fault, target }: Row): P
     fault,
     node,
     peer,
+    isSlow: fault.name === 'clients-slow' && target === 'all',
     partitionKeys,
     pid,
     key: keyFor('probe'),

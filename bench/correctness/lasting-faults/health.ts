@@ -24,8 +24,8 @@ export async function expectTrueHealth(row: RowContext): Promise<void> {
   assert(agrees(after), `requests found ${shown}, and then status said "${after.line}"`);
 }
 
-function workingHealth({ fault }: RowContext): string {
-  return fault.harm === 'none' ? 'healthy' : 'degraded';
+function workingHealth({ fault, isSlow }: RowContext): string {
+  return fault.harm === 'none' && !isSlow ? 'healthy' : 'degraded';
 }
 
 /** A healthy cluster must also take writes at `all`. */

@@ -16,6 +16,8 @@ export interface RowContext extends Victim {
   readonly keyFor: (prefix: string) => string;
   /** Another node with a replica of `key`. */
   readonly peer: string;
+  /** Every `get` takes over half of its default timeout. */
+  readonly isSlow: boolean;
   /** One key of each partition. */
   readonly partitionKeys: readonly string[];
   /** A watch of the prefix `watched`, which began before the fault. */
