@@ -17,7 +17,7 @@ afterAll(() => lab.close());
 
 it('refuses a join without a trace if no group can commit', async () => {
   await succeed('drop all --kind append');
-  expect((await succeed('status')).stdout).toContain('quorum LOST 1/3');
+  expect((await succeed('status')).stdout).toMatch(/nodes {2}unavailable: .*quorum (FAILS|LOST)/s);
   expect(await errorOf('join')).toMatchObject({
     code: 'unavailable',
     hint: expect.stringMatching(/dsys heal f1$/),

@@ -24,9 +24,11 @@ const writeMsMax = 250;
 
 /** Describes a crash in one line, with the error from the log, or else its last line. */
 export function describeCrash({ message, lastLines }: CrashReport): string {
-  // Node.js prints the place of an unhandled `error` event below the error itself.
-  const error = lastLines.findLast((line) => namesError(line) && !line.startsWith('Emitted '));
-  if (error !== undefined) return `${message}: ${error.trim()}`;
+  // Below an error, Node.js prints its cause, or the place of an unhandled `error` event.
+  const error = lastLines.findLast(
+    (line) => namesError(line) && !/^Emitted |^ +\[cause\]/.test(line),
+  );
+  if (error !== undefined) return `${message}: ${error.trim().replace(/ \{$/, '')}`;
   const last = lastLines.at(-1)?.trim();
   return last ? `${message}; its log ends with: ${last}` : message;
 }
