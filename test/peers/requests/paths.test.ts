@@ -382,7 +382,7 @@ it('artifacts have a replay file for each finding, and a page with its table and
       expect.arrayContaining(['replay.json', 'report.html']),
     );
   const events = eventsOfPage(join(artifacts, first, 'report.html'));
-  expect(events.at(-1)).toMatchObject({
+  expect(events.findLast(({ kind }) => kind === 'verdict')).toMatchObject({
     table: [
       ['', 'without faults', 'in this run'],
       ['✖ books', '~ id 1: copies 4', 'nothing'],
