@@ -34,7 +34,6 @@ async function record(cluster: Cluster, run: Run, signal: AbortSignal): Promise<
   const options = { sampler, isPaced: true };
   for await (const events of followTimeline(cluster, new AbortController().signal, options)) {
     const news = isFirst ? fromMoment(began, events) : events;
-    isFirst = false;
     const kept = news.filter(({ kind }) => !leftOut.includes(kind));
     const moved = kept.map((event) => {
       const t = Math.max(0, event.t - began);
@@ -42,9 +41,10 @@ async function record(cluster: Cluster, run: Run, signal: AbortSignal): Promise<
       return { ...event, t, epochMs: event.epochMs + began };
     });
     if (moved.length > 0) appendFileSync(timelineFile(run), formatEvents(moved), { mode: 0o600 });
-    // For a user's servers, do one more round after the signal. The round that was in progress may have
-    // missed a crash at the very end.
-    if (isLast || (signal.aborted && cluster.file.servers === undefined)) return;
+    // The first round waits for a probe, and so may have missed the end of a short run. With a user's
+    // servers, any round may have missed a crash. In both cases, one more round follows the signal.
+    if (isLast || (signal.aborted && !isFirst && cluster.file.servers === undefined)) return;
+    isFirst = false;
     isLast = signal.aborted;
     if (cluster.file.servers !== undefined) recordCrashes(cluster);
   }
