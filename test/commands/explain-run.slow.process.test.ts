@@ -1,7 +1,7 @@
 // `dsys explain` for recorded runs, and what their timelines contain.
 
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { packageRoot } from '../../src/foundation/package.ts';
 import { parseEvents } from '../../src/timeline/event.ts';
@@ -79,8 +79,8 @@ it('knows at which node of the store each operation was answered', async () => {
 
 it('has the whole length of a fault that begins with the run', async () => {
   await lab.up('--nodes', '3');
-  await lab.run('workload register -c one --faults split --duration 3s --seed 3'.split(' '));
-  const directory = join(lab.home, 'lab/runs/1-register');
+  const command = 'workload register -c one --faults split --duration 3s --seed 3';
+  const directory = dirname(String((await lab.json(command.split(' '))).json.at('history')));
   const [start, end] = eventsIn(directory).filter(({ kind }) => kind === 'fault');
   const [began, ended] = readFileSync(join(lab.home, 'lab/events.jsonl'), 'utf8')
     .split('\n')
