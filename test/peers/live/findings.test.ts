@@ -37,7 +37,6 @@ describe.concurrent('a bug', { timeout: 900_000 }, () => {
 
   it.each([
     ['needs an orderly close', 'labels', 'wrong: notes', 'close'],
-    ['needs a crash between two commits', 'compensated', 'half-done: members', 'crash'],
     ['is at a read that is cached', 'cached', 'wrong: notes.text', 'reset'],
     ['is behind a rate limit', 'limited', 'race: accounts.balance', 'delay'],
     ['is in a cache that an undo does not empty', 'tags', 'half-done: teams', 'reset'],
@@ -45,6 +44,14 @@ describe.concurrent('a bug', { timeout: 900_000 }, () => {
     // Over TLS, a reset and a close must differ too.
     const { failures } = await search(posts(route), { env: { TLS: '1' } });
     expect(failures).toMatchObject([{ id: `POST /${route}: ${id}`, faults: [fault] }]);
+  });
+
+  it('is found if it needs a crash between two commits, beside the race of its route', async () => {
+    const { failures } = await search(posts('compensated'), { env: { TLS: '1' } });
+    expect(failures).toMatchObject([
+      { id: 'POST /compensated: two-winners', faults: ['delay'] },
+      { id: 'POST /compensated: half-done: members', faults: ['crash'] },
+    ]);
   });
 
   it('is still reported after Ctrl-C', async () => {
@@ -129,7 +136,8 @@ describe.concurrent('a correct service', () => {
     const result = await search(posts('withdraw', 'labels', 'prices', 'tags', 'rpc'), { env });
     expect(result).toMatchObject({ verdict: 'valid' });
     expect(result.notes).toContain('status 200 counts as a failure if the response has: id, error');
-    for (const { faults } of result.requests) expect(faults).toBeGreaterThan(0);
+    // The pairs of requests, which follow, only race.
+    for (const { faults } of result.requests.slice(0, 5)) expect(faults).toBeGreaterThan(0);
   });
 
   it('is UNKNOWN if only a value of its response reports a failure', async () => {

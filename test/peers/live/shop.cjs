@@ -50,6 +50,7 @@ const sessions = new Set();
 let visits = 0;
 let bills = 0;
 let price;
+let lastUpload = Promise.resolve();
 let allowance = 5;
 
 const routes = {
@@ -141,10 +142,15 @@ const routes = {
       await query(`INSERT INTO notes (text) VALUES ('visit')`);
       if (++visits === 12) await query('INSERT INTO invoices DEFAULT VALUES');
     }),
-  async upload() {
-    if (fs.existsSync(`${DSYS_DIR}/upload`)) return 409;
-    await sql(`INSERT INTO notes (text) VALUES ('upload') ON CONFLICT DO NOTHING`);
-    fs.writeFileSync(`${DSYS_DIR}/upload`, '');
+  // One at a time, because two would both find no file.
+  upload() {
+    const store = async () => {
+      if (fs.existsSync(`${DSYS_DIR}/upload`)) return 409;
+      await sql(`INSERT INTO notes (text) VALUES ('upload') ON CONFLICT DO NOTHING`);
+      fs.writeFileSync(`${DSYS_DIR}/upload`, '');
+    };
+    lastUpload = lastUpload.then(store, store);
+    return lastUpload;
   },
   // As in JSON-RPC, a failure has the status 200.
   rpc: () =>
