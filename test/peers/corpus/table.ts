@@ -31,7 +31,7 @@ export const table: readonly Entry[] = [
   { bug: 'a lost update', id: 'POST /withdraw: race: accounts.credits' },
   {
     bug: 'a lost update of a column that a GET also changes',
-    id: 'POST /print: race: accounts.credits',
+    id: 'GET /lookup + POST /print, POST /print: race: accounts.credits',
     path: ['GET /lookup', 'POST /print'],
   },
   {
