@@ -63,10 +63,17 @@ export class Surprises {
       if (!this.#listened.has(pid) && (await isListening(cluster, node))) this.#listened.add(pid);
   }
 
+  /** Called before nodes end. If the target names each of them, the test knows of their state. */
+  async noteEnding(cluster: Cluster, target: string): Promise<void> {
+    const names = target.split(',');
+    if (names.some((name) => !cluster.nodes.includes(name)))
+      await this.#noteClosedPorts(cluster, names);
+  }
+
   /** A wrapper such as `node --watch` outlives a server that has crashed. */
-  async #noteClosedPorts(cluster: Cluster): Promise<void> {
+  async #noteClosedPorts(cluster: Cluster, names: readonly string[] = []): Promise<void> {
     for (const { node, pid } of runningServers(cluster))
-      if (this.#listened.has(pid) && !(await isListening(cluster, node)))
+      if (this.#listened.has(pid) && !names.includes(node) && !(await isListening(cluster, node)))
         this.#found.set(
           `${node} no longer listens, although its command still runs`,
           `if the test expects this, call restart('${node}')`,

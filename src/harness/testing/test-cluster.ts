@@ -456,6 +456,8 @@ export class LiveTestCluster implements TestCluster {
     target: string,
     losesUnsynced = false,
   ): Promise<readonly string[]> {
+    if (['kill', 'stop', 'restart'].includes(action))
+      await this.#surprises.noteEnding(this.#cluster, target);
     const { nodes } = await actOnNodes(managerOf(this.#cluster), {
       action,
       words: [target],

@@ -361,13 +361,32 @@ test('cleanup() starts a crashed node and then rejects once, and stop() rejects 
   await expect(cluster.stop()).rejects.toThrow(/^node1 crashed/);
 });
 
-test.each([false, true])('stop() notices a crash in a wrapper; restarted: %s', async (restarts) => {
+describe('a server that crashes in a wrapper', () => {
   const app = `require('http').createServer(() => process.exit(1)).listen(process.env.DSYS_PORT)`;
   const command = ['sh', '-c', '"$0" -e "$1"; sleep 999', process.execPath, app];
-  await using cluster = await startCluster({ command, nodes: 1, timeoutMs: 200_000 });
-  if (restarts) await cluster.restart('node1');
-  await expect(fetch(`http://${cluster.addresses[0]}`)).rejects.toThrow();
-  await expect(cluster.stop()).rejects.toThrow(/^node1 no longer listens/);
+  const start = () => startCluster({ command, nodes: 1, timeoutMs: 200_000 });
+  const crash = (cluster) => expect(fetch(`http://${cluster.addresses[0]}`)).rejects.toThrow();
+
+  test.each([false, true])('fails stop(); restarted before: %s', async (restarts) => {
+    await using cluster = await start();
+    if (restarts) await cluster.restart('node1');
+    await crash(cluster);
+    await expect(cluster.stop()).rejects.toThrow(/^node1 no longer listens/);
+  });
+
+  test.each(['restart', 'kill', 'stopNodes'])("is not hidden by %s('all')", async (method) => {
+    await using cluster = await start();
+    await crash(cluster);
+    await cluster[method]('all');
+    await expect(cluster.stop()).rejects.toThrow(/^node1 no longer listens/);
+  });
+
+  test('is expected by a test that restarts it by name', async () => {
+    await using cluster = await start();
+    await crash(cluster);
+    await cluster.restart('node1');
+    await expect(cluster.stop()).resolves.toBeUndefined();
+  });
 });
 
 test('stop() accepts a worker without a port, and a paused server', async () => {
