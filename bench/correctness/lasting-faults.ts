@@ -40,6 +40,8 @@ interface Cell {
   readonly why?: string;
 }
 
+const missed: string[] = [];
+
 const rows = [3, 5].flatMap((nodes) =>
   lastingFaults.flatMap((fault) =>
     ['leader', 'follower', fault.harm === 'none' ? 'all' : 'majority'].map(
@@ -48,7 +50,8 @@ const rows = [3, 5].flatMap((nodes) =>
   ),
 );
 
-async function prepare(cluster: BenchCluster, db: Db, { fault, target }: Row): Promise<RowContext> {
+async function prepare(cluster: BenchCluster, db: Db, row: Row): Promise<RowContext> {
+  const { fault, target } = row;
   const { nodes, consensus } = (await cluster.dsys('status')) as ClusterReport;
   const led = consensus.partitions.find(({ leader }) => leader === consensus.control.leader);
   const partition = led ?? consensus.partitions[0];
@@ -81,6 +84,7 @@ async function prepare(cluster: BenchCluster, db: Db, { fault, target }: Row): P
     key: keyFor('probe'),
     keyFor,
     changes,
+    miss: (text) => missed.push(`${row.name}: ${text}`),
   };
 }
 
@@ -172,6 +176,6 @@ await runProgram({
     );
     const all = Object.values(results);
     const text = `${all.length} rows, ${all.flat().length} cells, ${broken.length} failed`;
-    return { json: { rows: results }, text, broken, missed: [] };
+    return { json: { rows: results }, text, broken, missed };
   },
 });
