@@ -1,6 +1,6 @@
 // Tests `dsys test` with real programs: right ones, wrong ones, and those that break the protocol.
 
-import { readdirSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { packageRoot } from '../../src/foundation/package.ts';
@@ -85,6 +85,19 @@ it.each([
     );
   },
 );
+
+it('asks each node after the workload, even if dsys itself is held up for all of --settle', async () => {
+  const clock = join(lab.home, 'clock.cjs');
+  const jumps = 'let ms = 0; const { now } = performance;';
+  writeFileSync(clock, `${jumps} performance.now = () => now.call(performance) + (ms += 2)`);
+  const program = join(lab.home, 'echo.cjs');
+  writeFileSync(program, answering('{ echo: body.echo }')[2]);
+  const flags = '--nodes 2 --duration 2s --settle 1ms --timeout 10m --start-timeout 10m --json';
+  const { stdout } = await lab.shell(
+    `NODE_OPTIONS='--require ${clock}' dsys test echo ${flags} -- node ${program}`,
+  );
+  expect(JSON.parse(stdout), stdout).toMatchObject({ verdict: 'valid' });
+});
 
 it.each([
   [`console.log('hello'), {}`, /^n\d printed a line that is not a message.*\n {2}hello/],

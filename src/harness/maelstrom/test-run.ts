@@ -457,7 +457,7 @@ export class TestRun {
   /**
    * For workloads without final reads: continues until every node has responded and one request has
    * succeeded. An error counts as a response, because a follower may refuse all requests. Returns what is
-   * missing on timeout, or null.
+   * missing on timeout, or null. A busy machine can use up the time at once, so each node is asked anyway.
    */
   async #probe(clients: readonly ProgramClient[], firstStep: number): Promise<string | null> {
     const system = this.system;
@@ -468,7 +468,8 @@ export class TestRun {
     let hasSucceeded = false;
     const isRecovered = (client: ProgramClient) => hasSucceeded && !silent.has(client);
     const probe = async (client: ProgramClient): Promise<void> => {
-      while (!isRecovered(client) && !system.signal.aborted && system.nowMs() < endMs) {
+      for (let ms = 0; ms < endMs && !isRecovered(client); ms = system.nowMs()) {
+        if (system.signal.aborted) return;
         const { requests, responses, successes } = client.counts;
         await this.#definition.step(client, step++);
         if (client.counts.responses > responses) silent.delete(client);
