@@ -15,7 +15,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { readCluster } from '../../../src/cluster/cluster.ts';
-import { clusterPaths } from '../../../src/foundation/home/home.ts';
+import { isListening } from '../../../src/cluster/processes/proxy-process.ts';
+import { clusterNames, clusterPaths } from '../../../src/foundation/home/home.ts';
 import type { LoadedAdapter } from '../../../src/harness/servers/adapters/adapter-thread.ts';
 import { AdapterConnection } from '../../../src/harness/servers/adapters/connection.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
@@ -365,7 +366,12 @@ describe('a server that crashes in a wrapper', () => {
   const app = `require('http').createServer(() => process.exit(1)).listen(process.env.DSYS_PORT)`;
   const command = ['sh', '-c', '"$0" -e "$1"; sleep 999', process.execPath, app];
   const start = () => startCluster({ command, nodes: 1, timeoutMs: 200_000 });
-  const crash = (cluster) => expect(fetch(`http://${cluster.addresses[0]}`)).rejects.toThrow();
+  // An ending process may close a connection before its listening socket.
+  const crash = async ({ addresses, home }) => {
+    await expect(fetch(`http://${addresses[0]}`)).rejects.toThrow();
+    const cluster = readCluster(clusterPaths(clusterNames(home)[0], home));
+    await eventually(async () => !(await isListening(cluster, 'node1')));
+  };
 
   test.each([false, true])('fails stop(); restarted before: %s', async (restarts) => {
     await using cluster = await start();
