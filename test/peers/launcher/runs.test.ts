@@ -108,7 +108,7 @@ test('other commands cut the power of a running cluster, but not as a part of al
   onTestFinished(() => void running.kill('SIGINT'));
   await once(running.stdout, 'data');
   const scenario = join(lab.home, 'cut.yaml');
-  writeFileSync(scenario, 'steps:\n  - power-cut: node1\n  - start: node1\n');
+  writeFileSync(scenario, 'steps:\n  - power-cut: node1\n  - start: node1\n  - wait: all-up\n');
   await lab.succeed(['play', scenario, '--name', 'servers']);
   expect((await lab.succeed(['events'])).stdout).toMatch(
     /node1 .* power cut, and lost 0 unsynced bytes/,
