@@ -91,7 +91,7 @@ it('asks each node after the workload, even if dsys itself is held up for all of
   const jumps = 'let ms = 0; const { now } = performance;';
   writeFileSync(clock, `${jumps} performance.now = () => now.call(performance) + (ms += 2)`);
   const program = join(lab.home, 'echo.cjs');
-  writeFileSync(program, answering('{ echo: body.echo }')[2]);
+  writeFileSync(program, answering('{ echo: body.echo }')[2] ?? '');
   const flags = '--nodes 2 --duration 2s --settle 1ms --timeout 10m --start-timeout 10m --json';
   const { stdout } = await lab.shell(
     `NODE_OPTIONS='--require ${clock}' dsys test echo ${flags} -- node ${program}`,

@@ -367,9 +367,9 @@ describe('a server that crashes in a wrapper', () => {
   const command = ['sh', '-c', '"$0" -e "$1"; sleep 999', process.execPath, app];
   const start = () => startCluster({ command, nodes: 1, timeoutMs: 200_000 });
   // An ending process may close a connection before its listening socket.
-  const crash = async ({ addresses, home }) => {
+  const crash = async ({ addresses, home }: Awaited<ReturnType<typeof start>>) => {
     await expect(fetch(`http://${addresses[0]}`)).rejects.toThrow();
-    const cluster = readCluster(clusterPaths(clusterNames(home)[0], home));
+    const cluster = readCluster(clusterPaths(clusterNames(home)[0] ?? '', home));
     await eventually(async () => !(await isListening(cluster, 'node1')));
   };
 
@@ -380,12 +380,15 @@ describe('a server that crashes in a wrapper', () => {
     await expect(cluster.stop()).rejects.toThrow(/^node1 no longer listens/);
   });
 
-  test.each(['restart', 'kill', 'stopNodes'])("is not hidden by %s('all')", async (method) => {
-    await using cluster = await start();
-    await crash(cluster);
-    await cluster[method]('all');
-    await expect(cluster.stop()).rejects.toThrow(/^node1 no longer listens/);
-  });
+  test.each(['restart', 'kill', 'stopNodes'] as const)(
+    "is not hidden by %s('all')",
+    async (method) => {
+      await using cluster = await start();
+      await crash(cluster);
+      await cluster[method]('all');
+      await expect(cluster.stop()).rejects.toThrow(/^node1 no longer listens/);
+    },
+  );
 
   test('is expected by a test that restarts it by name', async () => {
     await using cluster = await start();
