@@ -40,8 +40,6 @@ interface Cell {
   readonly why?: string;
 }
 
-const missed: string[] = [];
-
 const rows = [3, 5].flatMap((nodes) =>
   lastingFaults.flatMap((fault) =>
     ['leader', 'follower', fault.harm === 'none' ? 'all' : 'majority'].map(
@@ -50,8 +48,7 @@ const rows = [3, 5].flatMap((nodes) =>
   ),
 );
 
-async function prepare(cluster: BenchCluster, db: Db, row: Row): Promise<RowContext> {
-  const { fault, target } = row;
+async function prepare(cluster: BenchCluster, db: Db, { fault, target }: Row): Promise<RowContext> {
   const { nodes, consensus } = (await cluster.dsys('status')) as ClusterReport;
   const led = consensus.partitions.find(({ leader }) => leader === consensus.control.leader);
   const partition = led ?? consensus.partitions[0];
@@ -84,7 +81,6 @@ async function prepare(cluster: BenchCluster, db: Db, row: Row): Promise<RowCont
     key: keyFor('probe'),
     keyFor,
     changes,
-    miss: (text) => missed.push(`${row.name}: ${text}`),
   };
 }
 
@@ -176,6 +172,6 @@ await runProgram({
     );
     const all = Object.values(results);
     const text = `${all.length} rows, ${all.flat().length} cells, ${broken.length} failed`;
-    return { json: { rows: results }, text, broken, missed };
+    return { json: { rows: results }, text, broken, missed: [] };
   },
 });

@@ -22,8 +22,6 @@ export interface RowContext extends Victim {
   readonly partitionKeys: readonly string[];
   /** A watch of the prefix `watched`, which began before the fault. */
   readonly changes: Changes;
-  /** Reports a goal for speed that was missed. */
-  readonly miss: (text: string) => void;
 }
 
 /** Resolves to `refused` after a correct refusal, and to `unknown` if the fault hides the outcome. */
@@ -35,9 +33,9 @@ export const storedKeys = Array.from({ length: 20 }, (_, number) => `stored:${nu
 /** An election may take this long on a busy machine. */
 export const electionMs = 6000;
 const timeoutMs = 15_000;
-const patientMs = 40_000;
-const patient = ['--timeout', `${patientMs}ms`];
-const refusalMsGoal = 12_000;
+const patient = ['--timeout', '40s'];
+/** A refusal must come long before the timeout, even on a busy machine. */
+const refusalMsMax = 12_000;
 
 const lacksReplica = ({ fault }: RowContext) => fault.harm === 'down' || fault.harm === 'useless';
 
@@ -223,9 +221,9 @@ function shareAPartition({ consensus }: ClusterReport, nodes: readonly string[])
   );
 }
 
-/** A refusal must have this code, come before the timeout, and name the faulty node or its fault. */
+/** A refusal must have this code, come early, and name the faulty node or its fault. */
 async function mayBeRefused(
-  { cluster, fault, node, miss }: RowContext,
+  { cluster, fault, node }: RowContext,
   [command = '', ...rest]: readonly string[],
   code: string,
 ): Promise<'ok' | 'refused'> {
@@ -242,8 +240,6 @@ async function mayBeRefused(
     fault.harm === 'down' ? nodes.includes(node) : faults.includes('f1'),
     `wrong cause: ${shown}`,
   );
-  const ms = Math.round(performance.now() - begin);
-  assert(ms < patientMs, `refused only at the timeout: ${shown}`);
-  if (ms >= refusalMsGoal) miss(`${command} was refused after ${ms} ms, goal ${refusalMsGoal} ms`);
+  assert(performance.now() - begin < refusalMsMax, `late refusal: ${shown}`);
   return 'refused';
 }
