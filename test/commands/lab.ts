@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
 import { releasePorts } from '../../src/cluster/ports/reservations.ts';
+import { send } from '../../src/cluster/processes/processes.ts';
 import { waitUntil } from '../../src/cluster/wait-until.ts';
 
 /** Ends a command that hangs. On a busy machine commands can take minutes. */
@@ -120,19 +121,18 @@ export class Lab {
 
   /** The pids of all node processes of this environment. */
   pids(): number[] {
-    return readdirSync('/proc')
-      .filter((name) => /^\d+$/.test(name))
-      .map(Number)
-      .filter((pid) => commandOf(pid).includes(this.home) && conditionOf(pid) !== 'Z');
+    return pidsWith('cmdline', this.home);
   }
 
   /** The command lines of these processes. */
   commands(): string[] {
-    return this.pids().map(commandOf);
+    return this.pids().map((pid) => wordsOf(pid, 'cmdline'));
   }
 
   async close(): Promise<void> {
-    for (const pid of this.pids()) process.kill(pid, 'SIGKILL');
+    // A user's server has the home only in its environment.
+    for (const pid of [...this.pids(), ...pidsWith('environ', `DSYS_HOME=${this.home} `)])
+      send(pid, 'SIGKILL');
     rmSync(this.home, { recursive: true, force: true, maxRetries: 5, retryDelay: 50 });
     releasePorts(this.home);
   }
@@ -158,9 +158,16 @@ export class Json {
   }
 }
 
-function commandOf(pid: number): string {
+function pidsWith(file: 'cmdline' | 'environ', text: string): number[] {
+  return readdirSync('/proc')
+    .filter((name) => /^\d+$/.test(name))
+    .map(Number)
+    .filter((pid) => wordsOf(pid, file).includes(text) && conditionOf(pid) !== 'Z');
+}
+
+function wordsOf(pid: number, file: string): string {
   try {
-    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').replace(/\0/g, ' ');
+    return readFileSync(`/proc/${pid}/${file}`, 'utf8').replace(/\0/g, ' ');
   } catch {
     return '';
   }
