@@ -169,7 +169,7 @@ function isHeld(path: string): boolean {
   if (holder === null) return true;
   if (typeof holder.pid !== 'number' || typeof holder.startTime !== 'string') return false;
   const { pid, startTime } = holder;
-  return recordedProcess({ pid, startTime, startedAt: 0 }).condition !== 'gone';
+  return recordedProcess({ pid, startTime }).condition !== 'gone';
 }
 
 function removed({ name }: ClusterPaths): DsysError {

@@ -17,6 +17,7 @@ import { waitUntil } from '../wait-until.ts';
 import { spawnDetached } from './child-process.ts';
 import { programOf } from './known-bugs.ts';
 import {
+  hasEnded,
   nodeArguments,
   type PidRecord,
   type ProcessCondition,
@@ -131,10 +132,8 @@ async function endProcess(
  * Is the server's monitor still running? False once the exit status is written, and for nodes without a
  * monitor.
  */
-export function isMonitored({ server, startedAt }: PidRecord): boolean {
-  return (
-    server !== undefined && recordedProcess({ ...server.monitor, startedAt }).condition !== 'gone'
-  );
+export function isMonitored({ server }: PidRecord): boolean {
+  return server !== undefined && recordedProcess(server.monitor).condition !== 'gone';
 }
 
 /** Kills what crashed servers have left behind, such as the child of a script. */
@@ -285,6 +284,19 @@ export async function pauseNode(cluster: Located, node: string): Promise<number>
   return record.pid;
 }
 
+function processesOf(cluster: Located, nodes: readonly string[]) {
+  const table = new ProcessTable();
+  return nodes
+    .flatMap((node) => liveProcess(cluster.paths, node) ?? [])
+    .flatMap((record) => new ProcessTree(record).members(table));
+}
+
+/** The port of an exiting server may still be open when its clients have lost their connections. */
+export async function waitForExits(cluster: Cluster, timeoutMs: number): Promise<void> {
+  const exiting = processesOf(cluster, cluster.nodes).filter(({ isExiting }) => isExiting);
+  await waitUntil({ ask: () => exiting.every(hasEnded) || null, everyMs: 2, timeoutMs });
+}
+
 /**
  * Stops all processes of these nodes as soon as `moment` resolves. They are listed beforehand, because that
  * takes milliseconds. Returns a function that resumes them.
@@ -294,11 +306,7 @@ export async function freezeNodesAt(
   nodes: readonly string[],
   moment: () => Promise<unknown>,
 ): Promise<() => void> {
-  const table = new ProcessTable();
-  const running = nodes
-    .flatMap((node) => liveProcess(cluster.paths, node) ?? [])
-    .flatMap((record) => new ProcessTree(record).members(table))
-    .filter(({ isPaused }) => !isPaused);
+  const running = processesOf(cluster, nodes).filter(({ isPaused }) => !isPaused);
   await moment();
   for (const { pid } of running) send(pid, 'SIGSTOP');
   return () => {

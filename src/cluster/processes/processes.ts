@@ -174,7 +174,7 @@ export function readSeenFaults(paths: NodePaths, record: PidRecord): string | nu
 }
 
 /** Current state of the recorded process; `gone` if the pid now belongs to another one. */
-export function recordedProcess(record: PidRecord): ProcessFacts {
+export function recordedProcess(record: ProcessId): ProcessFacts {
   const facts = processFacts(record.pid);
   return facts.startTime === record.startTime ? facts : { condition: 'gone', startTime: null };
 }
@@ -183,7 +183,7 @@ export function recordedProcess(record: PidRecord): ProcessFacts {
  * Has the process ended? This is cheap enough for polling. Outside Linux it only checks that the pid exists,
  * because `ps` is slow, so it misses the end if another process has reused the pid.
  */
-export function hasEnded(record: PidRecord): boolean {
+export function hasEnded(record: ProcessId): boolean {
   if (process.platform === 'linux') return recordedProcess(record).condition === 'gone';
   return !send(record.pid, 0);
 }
@@ -274,6 +274,8 @@ interface ProcessEntry extends ProcessId {
    * True if the process is in an uninterruptible wait. It handles pending signals as soon as the wait ends.
    */
   readonly isBlocked: boolean;
+  /** True while the system closes the files of a process that has exited, one after the other. */
+  readonly isExiting: boolean;
 }
 
 /** An inherited environment variable and an inherited file descriptor mark the processes of a server. */
@@ -320,12 +322,18 @@ export function descriptorMark(pid: number): readonly string[] {
   return ifPossible(() => [readlinkSync(`/proc/${pid}/fd/${markDescriptor}`)]) ?? [];
 }
 
+/** PF_EXITING in the flags of `/proc/<pid>/stat`. */
+const exitingFlag = 4;
+
 function entriesFromProc(): readonly ProcessEntry[] {
   const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
   return pids.flatMap((pid) => {
     const fields = statFields(readTextIfPossible(`/proc/${pid}/stat`) ?? '');
-    const [state, parent, , leader] = fields;
-    return entryOf([pid, parent, leader], factsOfFields(fields), state === 'D');
+    const [state, parent, , leader, , , flags] = fields;
+    return entryOf([pid, parent, leader], factsOfFields(fields), {
+      isBlocked: state === 'D',
+      isExiting: (Number(flags) & exitingFlag) !== 0,
+    });
   });
 }
 
@@ -334,18 +342,21 @@ function entriesFromPs(): readonly ProcessEntry[] {
   return lines.flatMap((line) => {
     const [pid, parent, leader, ...rest] = line.trim().split(/\s+/);
     const facts = rest.join(' ');
-    return entryOf([pid, parent, leader], parsePs(facts), /^[DU]/.test(facts));
+    return entryOf([pid, parent, leader], parsePs(facts), {
+      isBlocked: /^[DU]/.test(facts),
+      isExiting: /^\S*E/.test(facts),
+    });
   });
 }
 
 function entryOf(
   pids: readonly (string | undefined)[],
   { condition, startTime }: ProcessFacts,
-  isBlocked: boolean,
+  state: Pick<ProcessEntry, 'isBlocked' | 'isExiting'>,
 ): readonly ProcessEntry[] {
   const [pid = 0, parent = 0, leader = 0] = pids.map(Number);
   if (startTime === null) return [];
-  return [{ pid, parent, leader, startTime, isPaused: condition === 'paused', isBlocked }];
+  return [{ pid, parent, leader, startTime, isPaused: condition === 'paused', ...state }];
 }
 
 // A program and all processes that it has started, directly or not. A process group is not enough: every

@@ -4,7 +4,7 @@
 import type { Cluster } from '../../cluster/cluster.ts';
 import { faultWarnings, missesTarget } from '../../cluster/faults/fault-warnings.ts';
 import type { FaultWarning } from '../../cluster/faults/warning.ts';
-import { isRunning, liveProcess } from '../../cluster/processes/node-process.ts';
+import { isRunning, liveProcess, waitForExits } from '../../cluster/processes/node-process.ts';
 import { isListening } from '../../cluster/processes/proxy-process.ts';
 import { crashedNodes } from '../../cluster/status/probe.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -48,8 +48,10 @@ export class Surprises {
   }
 
   /** Called before nodes start, which would hide their crashes. The test knows of those that it `names`. */
-  noteCrashes(cluster: Cluster, names: readonly string[] = []): void {
-    for (const { name, crash } of cluster.file.servers ? crashedNodes(cluster) : [])
+  async noteCrashes(cluster: Cluster, names: readonly string[] = []): Promise<void> {
+    if (!cluster.file.servers) return;
+    await waitForExits(cluster, dyingMsMax);
+    for (const { name, crash } of crashedNodes(cluster))
       if (crash && !names.includes(name))
         this.#found.set(
           `${name} crashed: ${describeCrash(crash)}`,
@@ -66,8 +68,9 @@ export class Surprises {
   /** Called before nodes end. If the target names each of them, the test knows of their state. */
   async noteEnding(cluster: Cluster, target: string): Promise<void> {
     const names = target.split(',');
-    if (names.some((name) => !cluster.nodes.includes(name)))
-      await this.#noteClosedPorts(cluster, names);
+    if (!cluster.file.servers || names.every((name) => cluster.nodes.includes(name))) return;
+    await waitForExits(cluster, dyingMsMax);
+    await this.#noteClosedPorts(cluster, names);
   }
 
   /** A wrapper such as `node --watch` outlives a server that has crashed. */
@@ -89,9 +92,10 @@ export class Surprises {
       );
     if (cluster === null) return;
     this.noteFaults(cluster, 'ending');
-    if (cluster.file.servers) await waitForDyingServers(cluster);
+    if (!cluster.file.servers) return;
+    await waitForDyingServers(cluster);
     await this.#noteClosedPorts(cluster);
-    this.noteCrashes(cluster);
+    await this.noteCrashes(cluster);
   }
 
   /** Throws what was found, and forgets it, so that the next test does not fail too. */
@@ -113,6 +117,7 @@ function runningServers(cluster: Cluster): readonly { node: string; pid: number 
 
 /** A wrapper such as `npm start` ends a moment after its server, whose port is closed by then. */
 async function waitForDyingServers(cluster: Cluster): Promise<void> {
+  await waitForExits(cluster, dyingMsMax);
   const running = cluster.nodes.filter((node) => liveProcess(cluster.paths, node) !== null);
   await waitForServers(cluster, running, { timeoutMs: dyingMsMax }, 'listening').catch((cause) => {
     if (!(cause instanceof DsysError)) throw cause;

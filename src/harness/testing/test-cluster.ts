@@ -165,7 +165,6 @@ export class LiveTestCluster implements TestCluster {
 
   async restart(target: string): Promise<readonly string[]> {
     checks.target(target, 'target', 'restart');
-    this.#surprises.noteCrashes(this.#cluster, target.split(','));
     return this.#act('restart', target);
   }
 
@@ -458,6 +457,7 @@ export class LiveTestCluster implements TestCluster {
   ): Promise<readonly string[]> {
     if (['kill', 'stop', 'restart'].includes(action))
       await this.#surprises.noteEnding(this.#cluster, target);
+    if (action === 'restart') await this.#surprises.noteCrashes(this.#cluster, target.split(','));
     const { nodes } = await actOnNodes(managerOf(this.#cluster), {
       action,
       words: [target],
@@ -475,7 +475,7 @@ export class LiveTestCluster implements TestCluster {
     actions: readonly NodeAction[],
     target: string,
   ): Promise<readonly string[]> {
-    this.#surprises.noteCrashes(this.#cluster, target.split(','));
+    await this.#surprises.noteCrashes(this.#cluster, target.split(','));
     const changed: string[] = [];
     // Act on one target at a time, because a list is rejected as a whole if the action does not apply to
     // one node.

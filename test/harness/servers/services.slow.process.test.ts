@@ -15,8 +15,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { readCluster } from '../../../src/cluster/cluster.ts';
-import { isListening } from '../../../src/cluster/processes/proxy-process.ts';
-import { clusterNames, clusterPaths } from '../../../src/foundation/home/home.ts';
+import { clusterPaths } from '../../../src/foundation/home/home.ts';
 import type { LoadedAdapter } from '../../../src/harness/servers/adapters/adapter-thread.ts';
 import { AdapterConnection } from '../../../src/harness/servers/adapters/connection.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
@@ -362,31 +361,44 @@ test('cleanup() starts a crashed node and then rejects once, and stop() rejects 
   await expect(cluster.stop()).rejects.toThrow(/^node1 crashed/);
 });
 
-describe('a server that crashes in a wrapper', () => {
-  const app = `require('http').createServer(() => process.exit(1)).listen(process.env.DSYS_PORT)`;
-  const command = ['sh', '-c', '"$0" -e "$1"; sleep 999', process.execPath, app];
-  const start = () => startCluster({ command, nodes: 1, timeoutMs: 200_000 });
-  // An ending process may close a connection before its listening socket.
-  const crash = async ({ addresses, home }: Awaited<ReturnType<typeof start>>) => {
-    await expect(fetch(`http://${addresses[0]}`)).rejects.toThrow();
-    const cluster = readCluster(clusterPaths(clusterNames(home)[0] ?? '', home));
-    await eventually(async () => !(await isListening(cluster, 'node1')));
-  };
+// Linux closes the files of an ending process in reverse order, and takes a while to free a deleted one.
+// So the client sees the crash well before the port closes.
+const crashing = `const server = require('http').createServer().listen(process.env.DSYS_PORT, () => {
+  const file = require('path').join(require('os').tmpdir(), crypto.randomUUID());
+  const descriptor = fs.openSync(file, 'w');
+  fs.unlinkSync(file);
+  server.on('request', () => {
+    fs.writeSync(descriptor, Buffer.alloc(2 ** 28));
+    process.exit(1);
+  });
+})`;
+
+describe.each([
+  { where: 'alone', command: [process.execPath, '-e', crashing], error: /^node1 crashed/ },
+  {
+    where: 'in a wrapper',
+    command: ['sh', '-c', '"$0" -e "$1"; sleep 999', process.execPath, crashing],
+    error: /^node1 no longer listens/,
+  },
+])('a server that crashes $where', ({ command, error }) => {
+  const start = () => startCluster({ command, nodes: 2, timeoutMs: 200_000 });
+  const crash = ({ addresses }: Awaited<ReturnType<typeof start>>) =>
+    expect(fetch(`http://${addresses[0]}`)).rejects.toThrow();
 
   test.each([false, true])('fails stop(); restarted before: %s', async (restarts) => {
     await using cluster = await start();
     if (restarts) await cluster.restart('node1');
     await crash(cluster);
-    await expect(cluster.stop()).rejects.toThrow(/^node1 no longer listens/);
+    await expect(cluster.stop()).rejects.toThrow(error);
   });
 
-  test.each(['restart', 'kill', 'stopNodes'] as const)(
+  test.each(['restart', 'kill', 'stopNodes', 'start'] as const)(
     "is not hidden by %s('all')",
     async (method) => {
       await using cluster = await start();
       await crash(cluster);
       await cluster[method]('all');
-      await expect(cluster.stop()).rejects.toThrow(/^node1 no longer listens/);
+      await expect(cluster.stop()).rejects.toThrow(error);
     },
   );
 
