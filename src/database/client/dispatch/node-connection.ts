@@ -58,6 +58,8 @@ export class NodeConnection {
   readonly #inFlight = new Map<number, Attempt>();
   #bytesInFlight = 0;
   #longRunningInFlight = 0;
+  /** The ids of the unanswered long-running requests, including withdrawn ones. */
+  readonly #pollIds = new Set<number>();
   /** Unanswered attempts of the last frame. */
   readonly #lastFrame = new Set<Attempt>();
   #isUp = false;
@@ -195,8 +197,10 @@ export class NodeConnection {
     for (const attempt of attempts) {
       this.#inFlight.set(attempt.request.id, attempt);
       this.#bytesInFlight += sizeOf(attempt.request);
-      if (attempt.isLongRunning) this.#longRunningInFlight += 1;
-      else this.#lastFrame.add(attempt);
+      if (attempt.isLongRunning) {
+        this.#longRunningInFlight += 1;
+        this.#pollIds.add(attempt.request.id);
+      } else this.#lastFrame.add(attempt);
       attempt.sent = true;
     }
     const requests = attempts.map(({ request }) => request);
@@ -206,15 +210,19 @@ export class NodeConnection {
   }
 
   #onFrame(frame: Uint8Array): void {
-    this.#heardAt = this.#platform.nowMs();
-    this.#owesResponses = false;
     if (frame.length >= limits.countedReplyBytes) this.#bytesRead += frame.length;
     const decoded = decodeReplies(frame, { clusterId: this.#clusterId });
+    // A node that ignores new requests still answers the polls that it has, so they do not end its silence.
+    if (decoded.kind === 'dropped' || decoded.replies.some(({ id }) => !this.#pollIds.has(id))) {
+      this.#heardAt = this.#platform.nowMs();
+      this.#owesResponses = false;
+    }
     if (decoded.kind === 'dropped') {
       if (decoded.reason === 'protocol-version') this.#onDown('protocol-mismatch');
       return;
     }
     for (const reply of decoded.replies) {
+      this.#pollIds.delete(reply.id);
       const attempt = this.#takeInFlight(reply.id);
       if (attempt === undefined) continue;
       this.#lastFrame.delete(attempt);
@@ -252,6 +260,7 @@ export class NodeConnection {
     if (fault === 'node-full') this.#heardAt = this.#platform.nowMs();
     this.#isUp = false;
     this.#owesResponses = false;
+    this.#pollIds.clear();
     if (wasDown && !this.isAwaited && this.#inFlight.size === 0) return;
     const unsent = this.#outbox.takeAll();
     const lost = [...this.#inFlight.values()];
