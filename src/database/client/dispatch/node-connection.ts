@@ -70,8 +70,8 @@ export class NodeConnection {
   #heardAt: number;
   /** The bytes of large replies that were read but not yet acknowledged to the node. */
   #bytesRead = 0;
-  /** True if attempts were withdrawn without a response since the node last sent anything. */
-  #owesResponses = false;
+  /** What was withdrawn without a response since the node was last heard. */
+  #owed: 'nothing' | 'polls' | 'requests' = 'nothing';
 
   constructor({ address, keys, clusterId, platform, events }: ConnectionOptions) {
     this.node = nodeId(address.node);
@@ -107,7 +107,7 @@ export class NodeConnection {
   /** True if we expect something from the node: a response, or at least the end of its handshake. */
   get isAwaited(): boolean {
     const isOwed = this.#inFlight.size > this.#longRunningInFlight;
-    return this.#owesResponses || isOwed || !this.#outbox.isEmpty;
+    return this.#owed !== 'nothing' || isOwed || !this.#outbox.isEmpty;
   }
 
   /** Size of the requests that were sent and not answered. */
@@ -125,7 +125,7 @@ export class NodeConnection {
   withdraw(attempt: Attempt): void {
     this.#outbox.remove(attempt);
     if (!this.#takeInFlight(attempt.request.id)) return;
-    this.#owesResponses = true;
+    if (this.#owed !== 'requests') this.#owed = attempt.isLongRunning ? 'polls' : 'requests';
     this.#lastFrame.delete(attempt);
     this.#schedule();
   }
@@ -213,9 +213,13 @@ export class NodeConnection {
     if (frame.length >= limits.countedReplyBytes) this.#bytesRead += frame.length;
     const decoded = decodeReplies(frame, { clusterId: this.#clusterId });
     // A node that ignores new requests still answers the polls that it has, so they do not end its silence.
-    if (decoded.kind === 'dropped' || decoded.replies.some(({ id }) => !this.#pollIds.has(id))) {
+    const staysSilent =
+      this.#owed === 'requests' &&
+      decoded.kind !== 'dropped' &&
+      decoded.replies.every(({ id }) => this.#pollIds.has(id));
+    if (!staysSilent) {
       this.#heardAt = this.#platform.nowMs();
-      this.#owesResponses = false;
+      this.#owed = 'nothing';
     }
     if (decoded.kind === 'dropped') {
       if (decoded.reason === 'protocol-version') this.#onDown('protocol-mismatch');
@@ -245,7 +249,7 @@ export class NodeConnection {
     this.#fault = null;
     this.#bytesRead = 0;
     this.#heardAt = this.#platform.nowMs();
-    this.#owesResponses = false;
+    this.#owed = 'nothing';
     this.#schedule();
     this.#events.onUp();
   }
@@ -259,7 +263,7 @@ export class NodeConnection {
     if (!wasDown || isPermanent(fault) || fault === 'node-full') this.#fault = fault;
     if (fault === 'node-full') this.#heardAt = this.#platform.nowMs();
     this.#isUp = false;
-    this.#owesResponses = false;
+    this.#owed = 'nothing';
     this.#pollIds.clear();
     if (wasDown && !this.isAwaited && this.#inFlight.size === 0) return;
     const unsent = this.#outbox.takeAll();

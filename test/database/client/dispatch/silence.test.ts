@@ -14,10 +14,11 @@ const node = nodeId('node1');
 const ignore = () => undefined;
 
 it.each([
-  { answered: 'a poll', id: 1, expected: 'slow' },
-  { answered: 'a withdrawn poll', id: 3, expected: 'slow' },
-  { answered: 'a withdrawn request', id: 2, expected: 'up' },
-])('a silent node that answers $answered is $expected', async ({ id, expected }) => {
+  { owed: 'a request', answered: 'a poll', id: 1, expected: 'slow' },
+  { owed: 'a request', answered: 'a withdrawn poll', id: 3, expected: 'slow' },
+  { owed: 'a request', answered: 'it', id: 2, expected: 'up' },
+  { owed: 'only polls', answered: 'one', id: 3, expected: 'up' },
+])('a node that owes $owed and answers $answered is $expected', async ({ owed, id, expected }) => {
   let now = 0;
   let events!: Parameters<ClientPlatform['openSocket']>[0]['events'];
   const platform = {
@@ -40,7 +41,7 @@ it.each([
   const [poll, query, withdrawn] = [1, 2, 3].map((each) => {
     const operation: Operation = { kind: 'topology' };
     const request = { id: each, operation, consistency: 'one', session: null, timeoutMs: 2500 };
-    return { request, isLongRunning: each !== 2 } as Attempt;
+    return { request, isLongRunning: each !== 2 || owed === 'only polls' } as Attempt;
   }) as [Attempt, Attempt, Attempt];
   for (const attempt of [poll, query, withdrawn]) connection.send(attempt);
   await Promise.resolve();
