@@ -291,10 +291,14 @@ function processesOf(cluster: Located, nodes: readonly string[]) {
     .flatMap((record) => new ProcessTree(record).members(table));
 }
 
-/** The port of an exiting server may still be open when its clients have lost their connections. */
-export async function waitForExits(cluster: Cluster, timeoutMs: number): Promise<void> {
+/**
+ * The port of an exiting server may still be open when its clients have lost their connections. Returns the
+ * pids that have not ended in time.
+ */
+export async function waitForExits(cluster: Cluster, timeoutMs: number): Promise<number[]> {
   const exiting = processesOf(cluster, cluster.nodes).filter(({ isExiting }) => isExiting);
   await waitUntil({ ask: () => exiting.every(hasEnded) || null, everyMs: 2, timeoutMs });
+  return exiting.filter((each) => !hasEnded(each)).map(({ pid }) => pid);
 }
 
 /**

@@ -13,6 +13,7 @@ import { waitForServers } from '../servers/readiness.ts';
 import type { LostResponses } from './api.ts';
 
 const dyingMsMax = 5000;
+const exitMsMax = 30_000;
 
 export class Surprises {
   readonly rules: (LostResponses & { readonly summary: string })[] = [];
@@ -50,7 +51,7 @@ export class Surprises {
   /** Called before nodes start, which would hide their crashes. The test knows of those that it `names`. */
   async noteCrashes(cluster: Cluster, names: readonly string[] = []): Promise<void> {
     if (!cluster.file.servers) return;
-    await waitForExits(cluster, dyingMsMax);
+    await this.#noteSlowExits(cluster);
     for (const { name, crash } of crashedNodes(cluster))
       if (crash && !names.includes(name))
         this.#found.set(
@@ -69,8 +70,17 @@ export class Surprises {
   async noteEnding(cluster: Cluster, target: string): Promise<void> {
     const names = target.split(',');
     if (!cluster.file.servers || names.every((name) => cluster.nodes.includes(name))) return;
-    await waitForExits(cluster, dyingMsMax);
+    await this.#noteSlowExits(cluster);
     await this.#noteClosedPorts(cluster, names);
+  }
+
+  /** A process has no exit code until it has ended, so one that hangs in its exit may hide a crash. */
+  async #noteSlowExits(cluster: Cluster): Promise<void> {
+    for (const pid of await waitForExits(cluster, exitMsMax))
+      this.#found.set(
+        `process ${pid} of a server is still exiting after ${exitMsMax / 1000} s, and may have crashed`,
+        'call saveArtifacts() before stop() to keep the logs of the servers',
+      );
   }
 
   /** A wrapper such as `node --watch` outlives a server that has crashed. */
@@ -93,6 +103,7 @@ export class Surprises {
     if (cluster === null) return;
     this.noteFaults(cluster, 'ending');
     if (!cluster.file.servers) return;
+    await this.#noteSlowExits(cluster);
     await waitForDyingServers(cluster);
     await this.#noteClosedPorts(cluster);
     await this.noteCrashes(cluster);
@@ -117,7 +128,6 @@ function runningServers(cluster: Cluster): readonly { node: string; pid: number 
 
 /** A wrapper such as `npm start` ends a moment after its server, whose port is closed by then. */
 async function waitForDyingServers(cluster: Cluster): Promise<void> {
-  await waitForExits(cluster, dyingMsMax);
   const running = cluster.nodes.filter((node) => liveProcess(cluster.paths, node) !== null);
   await waitForServers(cluster, running, { timeoutMs: dyingMsMax }, 'listening').catch((cause) => {
     if (!(cause instanceof DsysError)) throw cause;
