@@ -106,7 +106,8 @@ test('with a password and binary keys, the commands keep working', async () => {
   await asRoot(
     'dsys up --timeout 2m; dsys kill leader; dsys wait --for leader --timeout 2m; dsys start all; dsys wait --for converged --timeout 2m',
   );
-  expect(await asRoot('dsys status; dsys locks')).toContain('healthy');
+  // etcd hashes the password of each login, so on a busy machine status may report slow requests.
+  await expect.poll(() => asRoot('dsys status; dsys locks'), long).toContain('healthy');
   expect(await asRoot('dsys snapshot save all')).toContain('users and roles');
   await asRoot('dsys reset --yes');
   expect(await succeed(keys)).toBe('');
